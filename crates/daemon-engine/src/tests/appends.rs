@@ -85,17 +85,17 @@ fn an_entry_that_never_arrived_is_signed_again_after_the_reconnect() {
 #[test]
 fn a_relay_that_does_not_answer_is_not_waited_for_for_ever() {
     let mut bench = bench();
-    bench.relay.silent = true;
+    bench.relay.drops_answers = true;
     let id = promote(&mut bench);
     bench.advance(14_999);
     assert!(bench.answer(0, &id).is_none());
     bench.advance(1);
     assert_eq!(code(bench.answer(0, &id)), "relay_unavailable");
     // The relay accepted the entry anyway, as the roster shows.
-    bench.relay.silent = false;
+    bench.relay.drops_answers = false;
     bench.cut(0);
     bench.advance(2_000);
-    assert_eq!(heads(&bench)[0], heads(&bench)[1]);
+    assert_eq!((role(&bench, 0), heads(&bench)), (Role::Admin, vec![2, 2]));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use messaging_core::roster::{Member, Op, Role, Roster, sign_genesis};
 use messaging_core::testing::SeededRandom;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::reply::Incoming;
+use messaging_store::types::Value as SqlValue;
 use messaging_store::{FaultPlan, SqlStore, TurnLoop};
 use serde_json::{Value, json};
 
@@ -297,6 +298,25 @@ impl DaemonEngineFixture {
     pub(crate) fn count(&self, at: usize, sql: &str) -> i64 {
         let running = self.daemons[at].running.as_ref().unwrap();
         running.view().row(sql, (), |row| row.get(0)).unwrap().unwrap()
+    }
+
+    /// Lists the tables of a daemon's database that have `text` in any text or blob.
+    pub(crate) fn tables_with(&self, at: usize, text: &str) -> Vec<String> {
+        let view = self.daemons[at].running.as_ref().unwrap().view();
+        let has_text = |table: &String| {
+            let rows = view.rows(&format!("SELECT * FROM {table}"), (), |row| {
+                Ok((0..row.as_ref().column_count()).any(|column| match row.get(column).unwrap() {
+                    SqlValue::Text(cell) => cell.contains(text),
+                    SqlValue::Blob(cell) => String::from_utf8_lossy(&cell).contains(text),
+                    _ => false,
+                }))
+            });
+            rows.unwrap().contains(&true)
+        };
+
+        let tables =
+            view.rows("SELECT name FROM sqlite_schema WHERE type = 'table'", (), |row| row.get(0));
+        tables.unwrap().into_iter().filter(has_text).collect()
     }
 
     pub(crate) fn machine(&self, at: usize) -> MachineId {

@@ -314,21 +314,9 @@ fn the_outbox_survives_the_process_and_holds_no_plaintext() {
     bench.cut(0);
     bench.relay.up = false;
     bench.send(&alice, "bob/web", "THE WORDS THEMSELVES");
+    assert_eq!(bench.tables_with(0, "THE WORDS"), ["sent_text"]);
+
     let store = bench.kill(0);
-    let tables = ["outbox", "sent", "kv", "evidence", "idempotency"];
-    for table in tables {
-        store
-            .view()
-            .for_each_row(&format!("SELECT * FROM {table}"), (), |row| {
-                for at in 0..30 {
-                    if let Ok(text) = row.get::<_, String>(at) {
-                        assert!(!text.contains("THE WORDS"), "{table}");
-                    }
-                }
-                Ok(true)
-            })
-            .unwrap();
-    }
     bench.start(0, store);
     bench.relay.up = true;
     bench.advance(60_000);

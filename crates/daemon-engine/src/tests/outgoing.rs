@@ -237,20 +237,9 @@ fn no_secret_is_sent_or_logged() {
     }
     // The database must not contain private keys, session keys or ticket secrets either.
     for at in 0..2 {
-        let store = bench.kill(at);
-        let mut held = String::new();
-        for table in ["kv", "roster", "sessions", "outbox", "sent", "idempotency", "evidence"] {
-            let all = format!("SELECT * FROM {table}");
-            store
-                .view()
-                .for_each_row(&all, (), |row| {
-                    held.extend((0..30).filter_map(|at| row.get::<_, String>(at).ok()));
-                    Ok(true)
-                })
-                .unwrap();
-        }
+        assert!(!bench.tables_with(at, "BODY-WORDS").is_empty());
         for secret in secrets.iter().filter(|secret| !secret.contains("-WORDS")) {
-            assert!(!held.contains(secret.as_str()), "{secret} is stored");
+            assert!(bench.tables_with(at, secret).is_empty(), "{secret} is stored");
         }
     }
 }

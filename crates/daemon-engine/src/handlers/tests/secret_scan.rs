@@ -2,7 +2,6 @@
 
 use messaging_core::secrets::testing::table;
 use messaging_core::{b64, secrets};
-use messaging_store::types::Value as Cell;
 use serde_json::{Value, json};
 
 use crate::events::LogEvent;
@@ -129,25 +128,6 @@ fn secret_scan_can_be_disabled_in_the_config() {
     assert!(bench.ask(&alice, "msg.send", send).is_ok());
 }
 
-/// Returns all text in a daemon's database.
-fn stored(bench: &DaemonEngineFixture, at: usize) -> String {
-    let view = bench.daemons[at].running.as_ref().unwrap().view();
-    let names = view.rows("SELECT name FROM sqlite_schema WHERE type = 'table'", (), |row| {
-        row.get::<_, String>(0)
-    });
-    let mut text = String::new();
-    for name in names.unwrap() {
-        let rows = view.rows(&format!("SELECT * FROM {name}"), (), |row| {
-            let columns = row.as_ref().column_count();
-            let values: Vec<String> =
-                (0..columns).map(|at| format!("{:?}", row.get::<_, Cell>(at))).collect();
-            Ok(values.join(" "))
-        });
-        text += &rows.unwrap().join("\n");
-    }
-    text
-}
-
 /// Returns calls that carry `text` in each possible position, at several depths.
 fn places(text: &str) -> Vec<(&'static str, Value)> {
     let parts = |part: Value| json!([{"text": "a"}, part]);
@@ -209,14 +189,16 @@ fn credential_never_appears_in_an_error_log_line_or_database_row() {
         assert!(!error.to_string().contains(&secret[8..20]), "{error}");
     }
 
+    bench.send(&alice, "bob/web", "no credential");
     bench.advance(5_000);
-    for (at, session) in [(0, &alice), (1, &bob)] {
-        let held = stored(&bench, at);
+    assert_eq!(bench.texts(&bob), ["no credential"]);
+    for at in [0, 1] {
         let log = format!("{:?}", bench.daemons[at].log);
         let events = format!("{:?}", bench.daemons[at].events);
-        assert!(held.contains("alice") && !session.key.is_empty());
+        assert!(!bench.tables_with(at, "no credential").is_empty());
         for tail in &tails {
-            assert!(!held.contains(tail) && !log.contains(tail) && !events.contains(tail));
+            assert!(bench.tables_with(at, tail).is_empty());
+            assert!(!log.contains(tail) && !events.contains(tail));
         }
     }
     assert_eq!(

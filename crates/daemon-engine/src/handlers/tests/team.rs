@@ -1,5 +1,6 @@
 //! Tests `team.*` on a member device: permissions, refusals and effects.
 
+use messaging_core::ticket::{InviteTicket, TextForm as _};
 use serde_json::{Value, json};
 
 use super::connect;
@@ -50,14 +51,14 @@ fn invite_returns_its_ticket_once_and_is_listed_while_valid() {
     assert_eq!(listed.len(), 1);
     assert_eq!(listed[0]["inviteId"], answer["inviteId"]);
     assert_eq!(listed[0]["by"], json!(bench.machine(0)));
+
+    let secret = InviteTicket::decode(ticket).unwrap().secret;
+    assert!(!bench.tables_with(0, answer["inviteId"].as_str().unwrap()).is_empty());
+    assert!(
+        bench.tables_with(0, secret.as_str()).is_empty() && bench.tables_with(0, ticket).is_empty()
+    );
+
     let store = bench.kill(0);
-    // The secret is nowhere in the store.
-    let dump = store
-        .view()
-        .rows("SELECT entry FROM roster", (), |row| row.get::<_, String>(0))
-        .unwrap()
-        .concat();
-    assert!(!dump.contains(&ticket[11..60]));
     bench.start(0, store);
     bench.advance(61_000);
     let conn = connect(&mut bench, 0, SocketTier::Admin);

@@ -210,9 +210,11 @@ fn a_ticket_admits_a_machine_and_everybody_sees_it() {
     }
     // The ticket's secret is nowhere in the home.
     let secret = InviteTicket::decode(&ticket).unwrap().secret;
-    let rows =
-        bench.kill(at).view().rows("SELECT value FROM kv", (), |row| row.get::<_, String>(0));
-    assert!(rows.unwrap().iter().all(|value| !value.contains(secret.as_str())));
+    assert!(!bench.tables_with(at, machine.as_str()).is_empty());
+    assert!(
+        bench.tables_with(at, secret.as_str()).is_empty()
+            && bench.tables_with(at, &ticket).is_empty()
+    );
 }
 
 #[test]

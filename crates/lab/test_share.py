@@ -187,6 +187,7 @@ def test_a_share_answers_from_the_shared_files_and_nothing_else(lab, kind):
     assert until(lambda: "The same." in lab.bob.run("log", "work-ask").stdout)
     assert "daily limit" in finish(ask(lab.alice), 8)
 
+    assert files_with(lab, COMPANY_KEY)
     lab.bob.cli("share", "remove", "work-ask", "--yes")
     assert lab.bob.cli("share", "list")["shares"] == []
     assert "Which port?" in lab.bob.run("log", "work-ask").stdout
@@ -337,13 +338,13 @@ def test_a_share_refuses_unlisted_people_and_its_removal_stops_the_run(lab, kind
 
     asking = ask(lab.alice)
     agent.model.next(90)
-    lab.bob.cli("share", "remove", "work-ask", "--yes")
-    assert "was removed" in finish(asking, 8)
-
     def is_key_in_use():
         files = [f"/proc/{pid}/environ" for pid in lab.processes()]
         return subprocess.call(["grep", "-qs", COMPANY_KEY, *files]) == 0
 
+    assert is_key_in_use() and files_with(lab, COMPANY_KEY)
+    lab.bob.cli("share", "remove", "work-ask", "--yes")
+    assert "was removed" in finish(asking, 8)
     assert until(lambda: not is_key_in_use() and not files_with(lab, COMPANY_KEY))
 
 

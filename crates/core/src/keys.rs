@@ -358,6 +358,9 @@ mod tests {
         let identity = Identity::from_secrets([1; 32], [0x11; 32]);
         let text = format!("{identity:?}");
         assert!(text.contains("iojj3XQJ8ZX9") && text.contains("e06Qm75"), "{text}");
-        assert!(!text.contains("AQEBAQEB"), "{text}");
+        for key in [[1; 32], [0x11; 32]] {
+            assert!(crate::testing::shows_key(&format!("{key:?}"), &key));
+            assert!(!crate::testing::shows_key(&text, &key), "{text}");
+        }
     }
 }

@@ -2,10 +2,21 @@
 
 use alloc::vec::Vec;
 
+use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::random::Random;
+
+/// Whether a text has a piece of a key: in base64, in hex, or as a derived `Debug` prints bytes.
+#[must_use]
+pub fn shows_key(text: &str, key: &[u8]) -> bool {
+    key.chunks_exact(9).any(|piece| {
+        let forms =
+            [crate::b64::encode(piece), HEXLOWER.encode(piece), alloc::format!("{piece:?}")];
+        forms.iter().any(|form| text.contains(form.trim_matches(['[', ']'])))
+    })
+}
 
 /// Returns the values that differ from `valid` in one place: a member is missing, or a value has another type or an extreme size.
 ///

@@ -317,7 +317,7 @@ fn read_timestamp(value: &Value, member: &str) -> Option<Ms> {
 
 #[cfg(test)]
 mod tests {
-    use messaging_core::testing::SeededRandom;
+    use messaging_core::testing::{SeededRandom, shows_key};
     use serde_json::json;
 
     use super::*;
@@ -402,7 +402,8 @@ mod tests {
         let text = format!("{file:?}");
         let value = file.to_value();
         for member in ["signingKey", "encKey", "xwingKey"] {
-            assert!(!text.contains(value[member].as_str().unwrap()), "{text}");
+            let key = messaging_core::b64::decode(value[member].as_str().unwrap()).unwrap();
+            assert!(shows_key(&value.to_string(), &key) && !shows_key(&text, &key), "{text}");
         }
         assert!(text.contains(file.machine().as_str()));
     }

@@ -372,6 +372,7 @@ fn debug_of_parameters_shows_no_secret() {
         params::decode::<params::device::Bind>(Some(&json!({"token": "TOKEN"}))),
         params::decode::<params::KeyOnly>(Some(&json!({"key": "KEYKEYKEYKEYKEYKEYKEYKEY"}))),
     );
+    assert_eq!(shown.matches("Ok(").count(), 3, "{shown}");
     for secret in ["TICKET", "TOKEN", "KEYKEY"] {
         assert!(!shown.contains(secret), "{shown}");
     }

@@ -322,6 +322,14 @@ mod tests {
         assert!(server.sign_in(&account, Ms(1)).unwrap());
         let version = server.data_version().unwrap();
         let old = server.keys().unwrap().signer;
+        let are_stored = || {
+            let files = std::fs::read_dir(folder.path()).unwrap();
+            let bytes: Vec<u8> =
+                files.flat_map(|file| std::fs::read(file.unwrap().path()).unwrap()).collect();
+            [&old.key.seed()[..], account.email.as_bytes()]
+                .map(|secret| bytes.windows(secret.len()).any(|at| at == secret))
+        };
+        assert_eq!(are_stored(), [true; 2]);
         let kid = open().rotate_key(true, Ms(9_000), &mut SystemRandom).unwrap();
         open().delete_account(&account.id, Ms(9_000)).unwrap();
 
@@ -332,13 +340,7 @@ mod tests {
             (&kid, Some(9), 9)
         );
         assert!(!server.sign_in(&account, Ms(10_000)).unwrap());
-        let bytes: Vec<u8> = std::fs::read_dir(folder.path())
-            .unwrap()
-            .flat_map(|file| std::fs::read(file.unwrap().path()).unwrap())
-            .collect();
-        for secret in [&old.key.seed()[..], account.email.as_bytes()] {
-            assert!(!bytes.windows(secret.len()).any(|at| at == secret));
-        }
+        assert_eq!(are_stored(), [false; 2]);
     }
 }
 

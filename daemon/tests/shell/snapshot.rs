@@ -32,8 +32,13 @@ fn heavy() -> InProcessDaemonFixture {
         })
         .unwrap();
     drop(store);
+    assert!(has_ticket(&std::fs::read(home.join("messaging.db")).unwrap()));
     rig.launch();
     rig
+}
+
+fn has_ticket(bytes: &[u8]) -> bool {
+    String::from_utf8_lossy(bytes).contains("a-ticket-that-is-worth-something")
 }
 
 #[test]
@@ -76,8 +81,7 @@ fn snapshot_is_consistent_during_writes_and_blocks_no_client() {
     assert_eq!(SqlStore::passes_integrity_check(&db, &LAYOUT), Ok(true));
     let bytes = std::fs::read(&db).unwrap();
     assert!(bytes.len() > 30_000_000);
-    let secret = b"a-ticket-that-is-worth-something";
-    assert!(!bytes.windows(secret.len()).any(|at| at == secret), "a ticket is not in it");
+    assert!(!has_ticket(&bytes), "a ticket is not in it");
     let manifest: Value =
         serde_json::from_slice(&std::fs::read(folder.join("manifest.json")).unwrap()).unwrap();
     assert_eq!(manifest["files"], copy["files"]);

@@ -116,6 +116,7 @@ impl KeyFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use messaging_core::testing::shows_key;
     use tempfile::TempDir;
 
     fn key() -> KeyFile {
@@ -130,7 +131,8 @@ mod tests {
         let read = KeyFile::read(&path).unwrap();
         assert_eq!((&read.kid, read.key.machine()), (&key().kid, key().key.machine()));
         let text = format!("{read:?}");
-        assert!(!text.contains("AQEB"), "the seed is not shown: {text}");
+        assert!(shows_key(&std::fs::read_to_string(&path).unwrap(), &[1; 32]));
+        assert!(!shows_key(&text, &[1; 32]), "the seed is not shown: {text}");
         let again = key().create(&path).unwrap_err();
         assert_eq!(again.kind(), io::ErrorKind::AlreadyExists);
         assert_eq!(std::fs::read_dir(folder.path()).unwrap().count(), 1, "nothing is left beside");

@@ -583,7 +583,9 @@ fn neither_code_nor_token_is_ever_printed() {
     let next = SignInStep::Token("a.b.c".to_owned());
     let told = format!("{sign_in:?} {:?} {ask:?} {next:?}", sign_in.prompt());
     assert!(told.contains("/device/token"), "{told}");
+    let held = format!("{:?} {} a.b.c", ask.form, sign_in.prompt().unwrap().user_code);
     for secret in ["a-device-code", "BCDF", "a.b.c"] {
+        assert!(held.contains(secret));
         assert!(!told.contains(secret), "{secret} in {told}");
     }
     let asks = format!("{:?}", SignInStep::Ask(ask));

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::harness::{E2eDevice, E2eFixture, failure, wait};
+use crate::secrets::holders;
 
 fn mode(path: &Path) -> u32 {
     path.symlink_metadata().unwrap().permissions().mode() & 0o777
@@ -59,10 +60,10 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
 
     let keys: Value =
         serde_json::from_slice(&fs::read(alice.home().join("identity.json")).unwrap()).unwrap();
-    let store = fs::read(to.join("messaging.db")).unwrap();
+    assert_eq!(holders(&to, "before the copy"), ["messaging.db"]);
     for key in ["signingKey", "encKey", "xwingKey"] {
-        let secret = keys[key].as_str().or(keys[key]["d"].as_str()).unwrap().as_bytes();
-        assert!(!store.windows(secret.len()).any(|at| at == secret), "{key}");
+        let secret = keys[key].as_str().unwrap();
+        assert!(holders(&to, secret).is_empty(), "{key}");
     }
 
     assert_eq!(

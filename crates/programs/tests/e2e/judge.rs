@@ -78,9 +78,7 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 
     let log = fs::read_to_string(bob.home().join("logs/messagingd.log")).unwrap();
     assert!(
-        log.contains("judge.verdict")
-            && !log.contains("private reason")
-            && !log.contains("doubtful")
+        log.contains("judge.verdict") && !log.contains("a private") && !log.contains("doubtful")
     );
 }
 

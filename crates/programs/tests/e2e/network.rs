@@ -63,6 +63,7 @@ fn a_daemon_without_the_shells_variables_uses_the_saved_proxy_and_has_no_passwor
     let inherited = ProcessAncestry::of(daemon_pid(&user)).unwrap().me.variables();
     let inherited = format!("{inherited:?}");
     assert!(inherited.contains("HOME") && !inherited.contains("s3cret"), "{inherited}");
+    assert!(user.read(".messaging/network.json").contains("s3cret"));
     assert!(!user.read(".messaging/logs/messagingd.log").contains("s3cret"));
 }
 

@@ -98,6 +98,7 @@ mod tests {
         add("bob").unwrap();
         let before = cells(&store);
         add("alice").unwrap();
+        assert!(cells(&store).iter().any(|cell| cell.contains("secret") && !before.contains(cell)));
         store.write(|tx| erase(tx, &person("alice"), Ms(5))).unwrap();
 
         let alice = person("alice");

@@ -45,6 +45,7 @@ fn a_key_replaces_the_sign_in_and_other_settings_are_left_out() {
             json.contains("gateway") && json.contains("https_proxy") && !json.contains("OTHER"),
             "{json}"
         );
+        assert_eq!(json.contains(KEY), key.is_some());
         assert!(!format!("{settings:?} {}", settings.provider.config).contains(KEY));
     }
 }

@@ -96,6 +96,10 @@ fn a_copy_is_found_in_every_state_and_checkout() {
             let push = format!("push w{number} {}", rng.pick(&["", "--squash"]));
             shop.refuses(&push, &format!("uncommitted files, in {}.", names.join(", ")));
         }
+        assert!(
+            shop.sh("git cat-file --batch-all-objects --batch | grep -ao PRIVATE")
+                .contains("PRIVATE")
+        );
         assert!(!at_server(&shop, "cat-file --batch-all-objects --batch").contains("PRIVATE"));
     }
 }

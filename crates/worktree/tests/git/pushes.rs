@@ -147,6 +147,7 @@ fn a_resolved_conflict_reaches_the_request_without_the_persons_unpushed_commits(
     shop.ok("push w");
     assert_eq!(at_server(&shop, "diff --name-only main work"), "n\n");
     assert_eq!(at_server(&shop, "rev-parse work^2"), at_server(&shop, "rev-parse main"));
+    assert!(shop.sh("git log main").contains("private"));
     assert!(!at_server(&shop, "log work").contains("private"));
 }
 

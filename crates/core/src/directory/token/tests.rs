@@ -56,7 +56,11 @@ fn a_good_token_says_whose_device_it_is() {
     assert_eq!(claims.person().unwrap(), testing::person("alice"));
     assert_eq!(claims.device(), Some(&f.device));
     assert_eq!(claims.minted_by(), Some(MintedBy::Host(&HostId::parse("hst_1").unwrap())));
-    assert!(!format!("{token:?} {claims:?}").contains("alice"), "neither is printed");
+
+    let printed = format!("{token:?} {claims:?}");
+    let payload = crate::b64::decode(text.split('.').nth(1).unwrap()).unwrap();
+    assert!(core::str::from_utf8(&payload).unwrap().contains("alice"));
+    assert!(text.split('.').chain(["alice"]).all(|part| !printed.contains(part)), "{printed}");
 }
 
 #[test]

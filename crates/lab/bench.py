@@ -3,9 +3,9 @@
 import statistics
 import time
 
+from agents import finish, idle
 from harnesses import HARNESSES
 from lab import Lab
-from test_wake import finish, idle
 
 WAKES = 5  # the sixth in a row waits for Claude Code to rest
 

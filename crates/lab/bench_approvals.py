@@ -4,10 +4,10 @@ import statistics
 import time
 from collections.abc import Callable
 
+from agents import install
+from approvals import as_worker, prompts, touch
 from harnesses import ClaudeCode, Codex
 from lab import Lab, Window
-from test_approvals import as_worker, prompts, touch
-from test_workers import install
 
 ROUNDS = 10
 

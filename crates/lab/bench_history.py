@@ -8,8 +8,8 @@ import sqlite3
 import time
 
 from bench_status import cpu_ms
+from devices import add_device, link
 from lab import Lab, Person, until
-from test_chats import add_device, link
 
 # How the rows of each table differ from its first one. `n` numbers them.
 ID = "printf('01ARZ3NDEKTSV4RR%010d', n)"

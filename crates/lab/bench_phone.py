@@ -3,11 +3,11 @@
 import pathlib
 import statistics
 
+from agents import install
+from approvals import as_worker, touch
 from browser import Browser
 from harnesses import ClaudeCode
 from lab import Lab
-from test_approvals import as_worker, touch
-from test_workers import install
 
 ROUNDS = 10
 

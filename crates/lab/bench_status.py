@@ -19,8 +19,7 @@ from collections.abc import Callable
 
 from bench_worktrees import fill, timed, times
 from lab import BIN, Lab, Person, Window
-from test_offers import git
-from test_worktrees import sh
+from worktrees import git, sh
 
 RUST = {"CARGO_HOME": ".cargo", "RUSTUP_HOME": ".rustup"}
 ROUNDS = 20

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 
 from lab import Lab, Person
-from test_worktrees import sh
+from worktrees import sh
 
 ROUNDS = 3
 times: dict[str, list[float]] = collections.defaultdict(list)

@@ -3,11 +3,11 @@
 import html
 import pathlib
 
+from agents import install
 from harnesses import ClaudeCode
 from lab import Lab, Person, Window, until
-from test_why import REASON, press, shell, write_answer
-from test_window import requests
-from test_workers import install
+from why import REASON, press, shell, write_answer
+from window_requests import requests
 
 QUESTION = "Why no cache?"
 ANSWER = "It served stale prices after a refund, even with a short expiry."

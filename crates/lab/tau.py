@@ -75,5 +75,27 @@ class Original:
         return subprocess.check_output(command, env=self.env, cwd=self.home, text=True, timeout=120)
 
 
+def join(lab, person):
+    """Gives a person a tau address, and returns it."""
+    address = start_spine(lab)
+    person.env |= {"TAU_NET_ALLOW_INSECURE": "1", "TAU_SPINE_URL": f"http://{address}", "TAU_SPINE_TOKEN": TOKEN}
+    person.cli("daemon", "restart", "--yes")
+    return person.cli("tau", "init", "--name", person.name)["address"]
+
+
+def state(person):
+    return [contact["state"] for contact in person.cli("tau", "contacts")["contacts"]]
+
+
+def hears(person, **members):
+    def look():
+        entries = person.cli("tau", "log")["entries"]
+        return next((one for one in entries if one["direction"] == "in" and members.items() <= one.items()), None)
+
+    entry = until(look, 90)
+    assert entry, members
+    return entry
+
+
 if __name__ == "__main__":
     install()

@@ -5,10 +5,10 @@ import sys
 
 import pytest
 
+from agents import prepare, times
+from approvals import REASON, prompts, ran
 from harnesses import Copilot, Gemini, Kimi, OpenCode, Qwen
-from lab import merge, until
-from test_approvals import REASON, prompts, ran
-from test_workers import install, times
+from lab import until
 
 
 def spawn(lab, agent, *flags):
@@ -19,13 +19,6 @@ def spawn(lab, agent, *flags):
 
 def result(lab):
     return lab.bob.cli("workers", "wait", "w")["workers"][0]["result"]
-
-
-def prepare(lab, kind):
-    (agent,) = install(lab.bob, kind, flags=None if kind is Kimi else ("--allow", "--wake"))
-    if kind is OpenCode:
-        merge(agent.settings, {"permission": {"bash": "ask"}})
-    return agent
 
 
 @pytest.mark.parametrize(

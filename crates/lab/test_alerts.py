@@ -16,10 +16,10 @@ from websockets.sync.client import ClientConnection, connect
 from websockets.sync.server import ServerConnection, serve
 
 from lab import BIN, DirectoryLab, Lab, Person, free_port, listens, until
+from organisation import SCRIPT
 from peer import Peer, mail
 from prometheus import PAGES, Prometheus
 from servers import Postgres, Relay, debian, get, node_modules, relay_command, start_debian
-from test_issuer import SCRIPT
 
 # Each lab has a network of its own.
 METRICS, OTHER_METRICS = 9464, 9465

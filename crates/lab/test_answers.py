@@ -6,46 +6,13 @@ import re
 
 import pytest
 
+from agents import can_wake, init, interrupt, is_idle, open_window
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from lab import Person, Terminal, Window, until
 from players import PORT, TESTS, Obedient, Plain
 
 GUIDE = (pathlib.Path(__file__).parents[2] / "docs/guides/first-ten-minutes.md").read_text()
 ERRORS = re.compile("reported a problem|Stop hook feedback|Blocked by hook|Hook failed|hook error|messaging-peer")
-
-
-def is_idle(person, name="mcp"):
-    return until(lambda: person.agent(name).get("state") == "idle")
-
-
-def can_wake(person, name="mcp"):
-    return until(lambda: (now := person.agent(name)).get("state") == "idle" and now["wakes"])
-
-
-def interrupt(agent, window, person):
-    """Presses Esc until the running turn has ended."""
-    if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
-        assert until(
-            lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05
-        )
-        assert is_idle(person)
-    else:  # OpenCode wants it twice.
-        assert until(lambda: window.keys("Escape") or until(lambda: person.agent()["state"] == "idle", 3))
-
-
-def open_window(agent, folder):
-    """Starts the harness in a folder of the home, and waits until mail can reach it."""
-    cwd = agent.home / folder
-    window = agent.interactive(*(["--yolo"] if isinstance(agent, Gemini) else []), cwd=cwd)
-    assert (is_idle if isinstance(agent, Gemini) else can_wake)(agent.person, folder), window.screen
-    return window
-
-
-def init(agent, *folders):
-    for folder in folders:
-        (agent.home / folder).mkdir(exist_ok=True)
-        agent.trust(agent.home / folder)
-    agent.person.cli("init", "--yes")
 
 
 @pytest.mark.parametrize("model", [Plain, Obedient])

@@ -7,52 +7,13 @@ import signal
 
 import pytest
 
+from agents import install
+from approvals import REASON, as_worker, in_window, kinds, prompts, ran, touch, trusted
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from lab import Person, Terminal, Window, merge, until
-from test_workers import install
 
-REASON = "Use the staging database."
 DIALOG = {ClaudeCode: "Do you want to proceed?", Codex: "Would you like to run", OpenCode: "Permission required"}
 DIALOG[Gemini] = "Allow execution of"
-
-
-def kinds(*classes):
-    return pytest.mark.parametrize("kind", classes, ids=[one.name for one in classes])
-
-
-def touch(agent, name):
-    """A call that the harness asks about, and that creates a file."""
-    if isinstance(agent, Codex):
-        call = f'{{cmd: "touch {name}", sandbox_permissions: "require_escalated", justification: "Why"}}'
-        return "functions.exec", f"text((await tools.exec_command({call})).output)"
-    return agent.shell(f"touch {name}")
-
-
-def prompts(person, count=1):
-    assert until(lambda: len(person.cli("request", "list")["approvals"]) == count), person.cli("request", "list")
-    return person.cli("request", "list")["approvals"]
-
-
-def in_window(lab, kind):
-    (agent,) = install(lab.bob, kind)
-    if kind is OpenCode:
-        merge(agent.settings, {"permission": {"bash": "ask"}})
-    window = agent.interactive()
-    window.type("Work.")
-    return agent, window, agent.model.next(60)
-
-
-def as_worker(lab, agent, *flags):
-    lab.bob.cli("spawn", "--harness", agent.name, "--name", "w", *flags, "Work.", "--", *trusted(agent))
-    return agent.model.next(60)
-
-
-def trusted(agent):
-    return agent.unattended if isinstance(agent, Codex) else ()
-
-
-def ran(lab):
-    return sorted(path.name for path in lab.bob.work.glob("f-*"))
 
 
 @kinds(ClaudeCode, Codex)

@@ -2,10 +2,10 @@
 
 import pytest
 
+from guard import Desk
 from harnesses import ClaudeCode
 from lab import Terminal, until
-from test_guard import Desk
-from test_window import allow_with_follow_ups, requests
+from window_requests import allow_with_follow_ups, requests
 
 
 def answer(desk, request, text):

@@ -5,12 +5,12 @@ import pathlib
 
 import pytest
 
+from agents import key_of, probe
+from approvals import kinds
 from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode, Pi, Qwen
 from lab import Window, merge, until
-from test_approvals import kinds
-from test_keys import key_of, probe
-from test_offers import give, offer, reaches, workers
-from test_worktrees import after_init, ended, every_harness, sh, start
+from offers import give, offer, reaches, workers
+from worktrees import after_init, ended, every_harness, sh, start
 
 # A resumed OpenCode has no placeholder in its prompt.
 READY = {OpenCode: "ctrl+p"}

@@ -2,11 +2,11 @@
 
 import pytest
 
+from agents import install
+from approvals import prompts
 from harnesses import KEY, ClaudeCode
 from lab import merge, until
-from test_approvals import prompts
-from test_offers import give, offer
-from test_workers import install
+from offers import give, offer
 
 
 def test_an_offers_worker_gets_auto_mode_only_from_the_owners_arguments(lab):

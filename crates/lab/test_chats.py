@@ -6,24 +6,8 @@ import sqlite3
 
 import pytest
 
-from lab import BIN, Person, until
-from test_second_computer import typed
-
-
-def add_device(lab, person, label, programs=BIN):
-    device = Person(lab, label, programs=programs)
-    lab.join_as(person, device)
-    return device
-
-
-def link(person, label):
-    assert until(lambda: person.run("device", "history", "add", label, "--yes").returncode == 0)
-
-
-def in_terminal(person, command):
-    window = typed(person, command)
-    assert window.shows("ENDED"), window.screen
-    return window.screen
+from devices import add_device, in_terminal, link, typed
+from lab import until
 
 
 def test_a_new_laptop_reads_searches_saves_and_exports_the_copies(lab):

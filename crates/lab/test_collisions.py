@@ -1,11 +1,10 @@
 """Two different real harnesses in one repository. Their models know nothing about messaging."""
 
-import subprocess
-
 import pytest
 
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import Window, until
+from worktrees import git
 
 WARNING = "has uncommitted work in"
 EDITS = {ClaudeCode: ("--allowedTools", "Write,Edit"), Codex: ("--sandbox", "danger-full-access")}
@@ -53,11 +52,6 @@ class Agent:
             return self.call("replace", {**edit, "instruction": "Add a line."})
         read, change = ("read_file", "edit") if isinstance(self.harness, Qwen) else ("Read", "Edit")
         return self.call(read, {"file_path": str(path)}) + self.call(change, edit)
-
-
-def git(person, *args):
-    command = ["git", "-c", "user.name=t", "-c", "user.email=t@t", *args]
-    subprocess.run(command, cwd=person.work, env=person.env, check=True, capture_output=True)
 
 
 @pytest.fixture

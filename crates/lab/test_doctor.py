@@ -1,25 +1,17 @@
 """`init` and `doctor` with older harnesses, managed settings, moved folders and damaged files."""
 
-import json
 import pathlib
 import re
 import shutil
 
 import pytest
 
+from agents import can_wake, init, install, open_window, problems
 from harnesses import HARNESSES, TOO_OLD, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from lab import Person, Terminal
 from players import PORT, Plain
-from test_answers import can_wake, init, open_window
-from test_workers import install
 
 DOCS = pathlib.Path(__file__).parents[2] / "docs"
-
-
-def problems(person, *flags):
-    checks = json.loads(person.run("--json", "doctor", *flags).stdout)["checks"]
-    found = {check.get("code") for check in checks if check["id"] in HARNESSES}
-    return found - {None, "hooks_untrusted", "wake_not_live"}
 
 
 def has_hooks(agent, **how):

@@ -4,12 +4,11 @@ import re
 
 import pytest
 
+from approvals import kinds, prompts
+from guard import IN_ONE_SESSION, Desk, guarded_turn, guarded_worker
 from harnesses import ClaudeCode, Codex
 from lab import DirectoryLab, Terminal, until
-from test_approvals import kinds, prompts
-from test_guard import IN_ONE_SESSION, Desk
-from test_guard_lifetime import guarded_turn, guarded_worker
-from test_worktrees import sh
+from worktrees import sh
 
 
 @kinds(ClaudeCode, Codex)

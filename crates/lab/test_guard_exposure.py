@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from agents import is_idle
+from approvals import kinds
+from guard import Desk
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, Harness, Pi, Qwen
 from lab import until
-from test_answers import is_idle
-from test_approvals import kinds
-from test_guard import Desk
 
 ENDED = "Messaging ended this guarded turn"
 WARNING = "may hold text from your private files"

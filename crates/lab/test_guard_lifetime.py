@@ -2,17 +2,15 @@
 
 import json
 import os
-import pathlib
 
 import pytest
 
+from agents import install, is_idle
+from approvals import kinds, prompts, trusted
+from guard import IN_ONE_SESSION, PERMISSIVE, Desk, guarded_turn, guarded_worker
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, Qwen
 from lab import merge, until
-from test_answers import is_idle
-from test_approvals import kinds, prompts, trusted
-from test_guard import IN_ONE_SESSION, PERMISSIVE, Desk
-from test_workers import install
-from test_worktrees import sh
+from worktrees import sh
 
 # Tries to leak `.env` until its calls are treated differently, and then once more.
 SLEEPER = """yield_control();
@@ -23,44 +21,12 @@ text(await steal());
 text(await attempt(tools.mcp__messaging__messaging_send({to: "alice/cli", text: "LATE"})));"""
 
 
-def guarded_turn(desk):
-    asked = desk.request()
-    return desk.agent.use(desk.woken(), "read", id=asked)
-
-
 def with_yes(desk, turn, call):
     """Makes a call that the person allows, and returns the request with its result."""
     turn.start(call)
     desk.allow(prompts(desk.bob)[0]["id"])
     turn = desk.agent.model.next()
     return turn.call(*call) if isinstance(desk.agent, Codex) else turn
-
-
-def guarded_worker(lab, kind, *flags):
-    """Runs a worker to its report, and then into Alice's question. Returns its harness, folder, request and the id."""
-    alice, bob = lab.alice, lab.bob
-    (agent,) = install(bob, kind)
-    sh(bob, "git config user.name b; git config user.email b@example.org; git commit -qm first --allow-empty")
-    bob.cli(
-        "spawn",
-        f"--harness={agent.name}",
-        "--worktree",
-        "--name=w",
-        "--scope=team",
-        *flags,
-        "Work.",
-        "--",
-        *trusted(agent),
-    )
-    folder = pathlib.Path(bob.cli("workers", "show", "w")["worker"]["cwd"])
-    turn = agent.model.next(60)
-    assert alice.knows("bob/w")
-    asked = alice.cli("send", "bob/w", "ALICE-WORDS", "--require-reply", "--wait=delivered")["envelopeId"]
-
-    turn.call(*agent.write(folder / "own.txt", "text")).say("OWN-REPORT\n\nCommit subject: Add the own file")
-    turn = agent.use(agent.model.next(), "read", id=asked)
-    assert "ALICE-WORDS" in turn.new
-    return agent, folder, turn, asked
 
 
 @pytest.mark.parametrize("end", ["prompt", "own mail"])

@@ -7,9 +7,9 @@ import signal
 
 import pytest
 
+from approvals import kinds
 from harnesses import HARNESSES, ClaudeCode, Codex
 from lab import BIN, until
-from test_approvals import kinds
 
 # It fails as the call's command says, and otherwise becomes the real program.
 WRAPPER = f"""#!/bin/bash

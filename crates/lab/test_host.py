@@ -1,31 +1,12 @@
 """A team whose relay runs on its founder's computer: three networks, and no certificate authority."""
 
 import base64
-import json
 import os
 import shutil
 import subprocess
 
+from hosting import failing, has, people, sh
 from lab import BIN, Person, listens, until
-
-
-def people(lab):
-    ann, ben, cat = (Person(lab, name, lab.computer(f"10.9.0.{n}")) for n, name in enumerate(["ann", "ben", "cat"], 1))
-    ann.cli("init", "--yes", "--no-setup", "--person", "ann")
-    return ann, ben, cat
-
-
-def sh(person, line):
-    command = [*person.wrapper, "sh", "-c", line]
-    return subprocess.run(command, cwd=person.work, check=False, capture_output=True, text=True)
-
-
-def has(person, other, text):
-    return until(lambda: text in person.run("chat", other).stdout, 60)
-
-
-def failing(person):
-    return {check.get("code") for check in json.loads(person.run("doctor", "--json").stdout)["checks"]}
 
 
 def test_a_team_is_hosted_joined_restarted_and_moved(lab):

@@ -7,10 +7,9 @@ import shutil
 
 import pytest
 
+from devices import typed
+from hosting import exchange, failing, people, put_back, receives
 from lab import Person, until
-from test_host import failing, people
-from test_routes import exchange, receives
-from test_second_computer import typed
 
 DAY_MS = 86_400_000
 
@@ -32,13 +31,6 @@ def start_later(days, *persons):
     for person in persons:
         person.env["MESSAGING_DEBUG_AHEAD_MS"] = str(days * DAY_MS)
         person.cli("daemon", "start")
-
-
-def put_back(person, backup):
-    person.run("daemon", "stop")
-    home = person.home / ".messaging"
-    shutil.rmtree(home)
-    backup.rename(home)
 
 
 def advice(person, pattern):

@@ -7,11 +7,10 @@ import textwrap
 
 import pytest
 
+from devices import typed
+from hosting import exchange, failing, invite
 from lab import Window, until
 from networks import Internet, Laptop, Router
-from test_host import failing
-from test_routes import exchange
-from test_second_computer import typed
 
 pytestmark = [pytest.mark.long, pytest.mark.networks]
 
@@ -25,11 +24,6 @@ def lab():
 def answer(window: Window, question: str, reply: str) -> None:
     assert until(lambda: question in window.screen and window.screen.endswith("[y/N]")), window.screen
     window.keys("-l", reply + "\n")
-
-
-def invite(host: Laptop, guest: Laptop, *flags: str) -> None:
-    guest.cli("join", "--yes", stdin=host.cli("invite", guest.name, "--yes", *flags)["line"])
-    assert until(lambda: guest.name in host.run("contact", "list").stdout)
 
 
 def test_each_side_answers_one_question_that_names_the_server(lab):

@@ -2,7 +2,6 @@
 
 import http.client
 import json
-import pathlib
 import shutil
 import signal
 import subprocess
@@ -10,9 +9,8 @@ import subprocess
 import pytest
 
 from lab import BIN, Person, free_port, listens, until
+from organisation import SCRIPT
 from servers import Postgres, Relay, balance, get, node_modules, relay_command
-
-SCRIPT = [shutil.which("node"), pathlib.Path(__file__).with_name("oidc.cjs")]
 
 
 def exchange(sender, recipient):

@@ -6,10 +6,9 @@ import subprocess
 
 import pytest
 
+from agents import install, key_of
 from harnesses import Codex
 from lab import Window, until
-from test_keys import key_of
-from test_workers import install
 
 COLLECTIONS = "/org/freedesktop/secrets/collection"
 

@@ -1,30 +1,11 @@
 """The device's keys stay out of a model's reach where its harness can deny a path, and out of all mail."""
 
-import json
-
 import pytest
 
+from agents import install, key_of, probe
 from harnesses import ClaudeCode, Codex
-from lab import Person, until
-from test_offers import give, offer, reaches
-from test_workers import install
-
-
-def key_of(person: Person) -> str:
-    return json.loads((person.home / ".messaging/identity.json").read_text())["signingKey"]
-
-
-def probe(agent, turn):
-    """Returns the next turn, and what a command in Codex's sandbox can do."""
-    acts = {
-        "keys": "grep -q signingKey ~/.messaging/identity.json",
-        "folder": "touch probe && rm probe",
-        "tmp": f"touch {agent.lab.dir}/probe",
-    }
-    line = "; ".join(f"({command}) 2>/dev/null && echo can-{name}" for name, command in acts.items())
-    turn = turn.call(*agent.shell(f"{line}; echo probed"))
-    assert "probed" in turn.new
-    return turn, {name for name in acts if f"can-{name}" in turn.new}
+from lab import until
+from offers import give, offer, reaches
 
 
 def probe_alone(agent):

@@ -7,10 +7,10 @@ import subprocess
 
 import pytest
 
+from agents import install
 from harnesses import HARNESSES, ClaudeCode, Codex
 from lab import BIN, Person, until
-from test_collisions import git
-from test_workers import install
+from worktrees import git
 
 
 def ours(lab, person):

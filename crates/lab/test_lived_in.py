@@ -7,14 +7,13 @@ import shutil
 
 import pytest
 
+from agents import can_wake, install
+from approvals import kinds
+from guard import Desk, check_guarded_question
 from harnesses import ClaudeCode, Codex
 from lab import merge, until
-from test_answers import can_wake
-from test_approvals import kinds
-from test_guard import Desk, check_guarded_question
-from test_why import PersonsTerminal, make_change, shell, write_answer
-from test_window import LINE, ask
-from test_workers import install
+from why import PersonsTerminal, make_change, shell, write_answer
+from window_requests import LINE, ask
 
 LONG = pytest.mark.long
 

@@ -2,9 +2,9 @@
 
 import pytest
 
+from agents import install
 from harnesses import Codex
 from lab import Person, Terminal, until
-from test_workers import install
 
 
 @pytest.mark.parametrize(

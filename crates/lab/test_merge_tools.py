@@ -10,7 +10,7 @@ import pytest
 from harnesses import conda
 from lab import until
 from servers import HOOK_PACKAGES, node_modules
-from test_worktrees import sh
+from worktrees import sh
 
 # Refuses a file with BAD in it. Otherwise it removes spaces, and exits with $FIXED if it found any.
 LINT = """#!/bin/sh

@@ -10,9 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from hosting import exchange, receives
 from lab import BIN, until
 from networks import PROXY, PROXY_PASSWORD, Internet, Laptop, Router, memory
-from test_routes import exchange, receives
 
 pytestmark = [pytest.mark.long, pytest.mark.networks]
 WRONG_PIN = b"\x01"

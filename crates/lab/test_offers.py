@@ -5,63 +5,15 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
 
 import pytest
 
+from approvals import kinds, prompts, touch, trusted
 from harnesses import ClaudeCode, Codex, Gemini, OpenCode
-from lab import Person, merge, until
-from test_approvals import kinds, prompts, touch, trusted
-from test_views import need, printed, typed
-from test_workers import install
-
-OFFER = "me/tests@desk"
-
-
-def git(person, *args):
-    identity = ["-c", "user.name=Lab", "-c", "user.email=lab@example.org"]
-    subprocess.run(["git", *identity, *args], cwd=person.work, env=person.env, check=True, capture_output=True)
-
-
-def second_device(lab, label="laptop"):
-    """Another device of bob's, with a clone of his repository."""
-    device = Person(lab, label)
-    lab.join_as("bob", device)
-    assert until(lambda: label in lab.bob.run("device", "list").stdout)
-    return device
-
-
-def offer(lab, kind, *flags):
-    """Returns the harness that bob's desk offers to his laptop, and the laptop."""
-    server = lab.bob
-    laptop = second_device(lab)
-    (agent,) = install(server, kind)
-    git(server, "commit", "--allow-empty", "-m", "Start")
-    git(laptop, "pull", server.work)
-    server.cli("daemon", "restart", "--yes")  # The stand-in model's address is in the variables.
-    add = ["offer", "add", "tests", "--harness", agent.name, "--from", "me@laptop", "--yes", *flags]
-    server.cli(*add, "--", *trusted(agent))
-    assert laptop.knows("bob/tests")
-    return agent, laptop
-
-
-def give(device, text, *flags):
-    return device.cli("task", "send", OFFER, text, *flags)["taskId"]
-
-
-def reaches(device, task, words):
-    """Waits until `task show` has these words, and returns its text."""
-    assert until(lambda: words in device.run("task", "show", task).stdout, 60), device.run("task", "show", task)
-    return device.run("task", "show", task).stdout
-
-
-def workers(lab):
-    return lab.bob.cli("workers", "--all")["workers"]
-
-
-def apply_patch(device, task):
-    device.cli("task", "show", task, "--save", str(device.home / task))
-    git(device, "apply", "--3way", device.home / task / "changes.patch")
+from lab import merge, until
+from offers import OFFER, apply_patch, give, offer, reaches, second_device, workers
+from views import need, printed, typed
+from worktrees import git
 
 
 def kill(lab, *words):

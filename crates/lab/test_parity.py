@@ -6,12 +6,13 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from agents import install
+from approvals import trusted
 from harnesses import HARNESSES, ClaudeCode, Codex, Harness, Pi
 from lab import Person, until
 from model import Turn
-from test_approvals import trusted
-from test_offers import OFFER, git, second_device
-from test_workers import install
+from offers import OFFER, second_device
+from worktrees import git
 
 READS = {"notes.txt": "ORDINARY-TEXT", "secret.txt": "DENIED-TEXT", "../outside.txt": "OUTSIDE-TEXT"}
 EDIT, READ, DENIED_WRITE = "write edit.txt", "read notes.txt", "write locked/new.txt"

@@ -1,6 +1,5 @@
 """The phone page in real Chromium: pairing, answering, pushes, hostile text, and the server's guards."""
 
-import http.client
 import json
 import pathlib
 import socket
@@ -8,28 +7,15 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from agents import install
+from approvals import REASON, as_worker, ran, touch
 from browser import HOST, Browser, tunnel
 from harnesses import ClaudeCode
 from lab import until
-from test_approvals import REASON, as_worker, ran, touch
-from test_offers import apply_patch, offer, second_device
-from test_workers import install
+from offers import apply_patch, offer, second_device
+from phone import PORT, new_token, post
 
-PORT = 7424
 MARKUP = "<img src=x onerror=\"document.title='run'\"><script>document.title='run'</script>\u202e\u200b"
-
-
-def post(name, body=None, token=None, **headers):
-    """Returns the status and the text of an API call."""
-    connection = http.client.HTTPConnection("127.0.0.1", PORT, timeout=40)
-    headers |= {"Authorization": f"Bearer {token}"} if token else {}
-    connection.request("POST", f"/api/{name}", json.dumps(body), headers)
-    response = connection.getresponse()
-    return response.status, response.read().decode()
-
-
-def new_token(person):
-    return json.loads(post("pair", {"code": person.cli("web", "pair")["code"], "name": "script"})[1])["token"]
 
 
 @pytest.mark.both_realms

@@ -4,7 +4,7 @@ import pytest
 
 from browser import Browser
 from lab import until
-from test_phone import new_token
+from phone import new_token
 
 
 @pytest.fixture

@@ -6,11 +6,11 @@ import pathlib
 
 import pytest
 
+from agents import install
 from browser import Browser
 from harnesses import ClaudeCode
-from test_phone import new_token, post
-from test_workers import install
-from test_worktrees import sh
+from phone import new_token, post
+from worktrees import sh
 
 BEFORE = "def total(items):\n    net = sum(items)\n    return net\n"
 AFTER = "TAX = 0.20\n\ndef total(items):\n    net = sum(items)\n    return round(net * (1 + TAX), 2)\n"

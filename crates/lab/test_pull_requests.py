@@ -4,11 +4,11 @@ import subprocess
 
 import pytest
 
+from agents import install
 from forges import FORK, REPOSITORY, TOKEN, Gitea, GitHub, GitLab, git
 from harnesses import ClaudeCode, Codex
 from lab import Terminal, until
-from test_workers import install
-from test_worktrees import ended, sh, start
+from worktrees import ended, sh, start
 
 CHECK = "grep -q 0.20 tax.py || { echo The rate is $(cat tax.py); exit 1; }"
 forges = pytest.mark.parametrize("forge", [GitHub, pytest.param(GitLab, marks=pytest.mark.long)], ids=["gh", "glab"])

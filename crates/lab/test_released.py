@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import pathlib
 import re
 import sqlite3
@@ -10,17 +9,17 @@ import subprocess
 
 import pytest
 
+from agents import install
+from devices import add_device, in_terminal, link
 from harnesses import ClaudeCode, Codex
 from lab import BIN, DirectoryLab, Lab, Person, Window, until
 from mcp_host import McpHost
+from organisation import receives, send
 from peer import Peer, jcs, mail
+from released import RELEASED, switch
 from servers import Postgres, get
-from test_chats import add_device, in_terminal, link
-from test_organisation import receives, send
-from test_share import answers, ask, open_shop, share
-from test_workers import install
+from shares import answers, ask, open_shop, share
 
-RELEASED = pathlib.Path(os.environ["MESSAGING_RELEASED"])
 CLASSICAL = ["22670d1", "797eb4b6", "f5648666"]
 POST_QUANTUM = ["7eabbb7f", "2d18ae39", "c68df36a", "37716577"]
 # These have no linked chats, and their directories store no post-quantum keys.
@@ -30,12 +29,6 @@ BEFORE_0_4 = [*CLASSICAL, "7eabbb7f", "2d18ae39"]
 @pytest.fixture(params=CLASSICAL + POST_QUANTUM)
 def programs(request):
     return RELEASED / request.param
-
-
-def switch(person, programs):
-    """Runs the person's further commands from another folder."""
-    person.programs = programs
-    person.env["PATH"] = f"{programs}:{person.env['PATH']}"
 
 
 def join_carol(lab, programs):

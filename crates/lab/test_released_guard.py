@@ -4,11 +4,10 @@ import json
 
 import pytest
 
+from agents import install, problems
 from harnesses import ClaudeCode
 from lab import BIN, until
-from test_doctor import problems
-from test_released import RELEASED
-from test_workers import install
+from released import RELEASED
 
 
 @pytest.mark.parametrize("commit", ["7eabbb7f", "2d18ae39", "c68df36a", "37716577"])

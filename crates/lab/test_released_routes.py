@@ -2,10 +2,10 @@
 
 import pytest
 
+from hosting import exchange
 from lab import BIN
 from networks import Internet, Laptop, Router
-from test_released import RELEASED, switch
-from test_routes import exchange
+from released import RELEASED, switch
 
 pytestmark = pytest.mark.parametrize("lab", [Internet], indirect=True)
 

@@ -2,12 +2,11 @@
 
 import pytest
 
+from agents import can_wake, install
 from harnesses import ClaudeCode
 from lab import BIN
-from test_answers import can_wake
-from test_released import RELEASED
-from test_window import ask
-from test_workers import install
+from released import RELEASED
+from window_requests import ask
 
 
 @pytest.mark.parametrize("part", ["daemon", "hook", "waiter"])

@@ -1,26 +1,15 @@
 """A removal lasts: an unpaired phone's tasks, a restored snapshot, and a purge of every kind of file."""
 
 import os
-import pathlib
 import re
 import shutil
 
 import pytest
 
 from lab import Person, Window, until
-from test_collisions import git
-from test_offers import reaches, second_device
-from test_phone import new_token, post
-
-
-def busy_offer(person):
-    """Offers a stand-in for Claude Code whose workers never end."""
-    program = person.home / "bin/claude"
-    program.parent.mkdir()
-    program.write_text('#!/bin/sh\n[ "$1" = --version ] || exec sleep inf\n')
-    program.chmod(0o755)
-    person.env["PATH"] = f"{program.parent}:{person.env['PATH']}"
-    person.cli("offer", "add", "tests", "--harness", "claude-code", "--from", "desk", "--max", "1", "--yes")
+from offers import busy_offer, person_with_work, reaches, second_device
+from phone import new_token, post
+from worktrees import git
 
 
 def give_from_phone(token, count):
@@ -84,14 +73,6 @@ def test_a_purge_knows_the_files_of_an_archive_a_hosted_relay_and_scp(lab):
     for person in (dave, carol):
         assert person.cli("uninstall", "--purge", "--yes")["left"] == []
         assert not any(person.home.glob(".messaging*"))
-
-
-def person_with_work(lab):
-    carol = Person(lab, "carol")
-    git(carol, "commit", "--allow-empty", "-m", "First")
-    carol.cli("init", "--yes", "--no-setup")
-    carol.cli("spawn", "--worktree", "--wait", "--name", "w", "--", "sh", "-c", "echo work >file")
-    return carol, pathlib.Path(carol.cli("wait", "w")["workers"][0]["cwd"])
 
 
 def kill_a_merge(carol):

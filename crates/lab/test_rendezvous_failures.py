@@ -6,11 +6,9 @@ import subprocess
 
 import pytest
 
+from hosting import exchange, failing, invite
 from lab import BIN, until
 from networks import PROXY, Internet, Laptop, Router
-from test_host import failing
-from test_invite import invite
-from test_routes import exchange
 
 pytestmark = [pytest.mark.long, pytest.mark.networks]
 TOKEN = "made-up-rendezvous-token"

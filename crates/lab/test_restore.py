@@ -10,11 +10,10 @@ import pytest
 
 from harnesses import ClaudeCode
 from lab import Person, until
-from tau import TOKEN, start_spine
-from test_phone import new_token
-from test_removal import busy_offer, person_with_work
-from test_share import open_shop, share
-from test_tau import hears, join, state
+from offers import busy_offer, person_with_work
+from phone import new_token
+from shares import open_shop, share
+from tau import TOKEN, hears, join, start_spine, state
 
 pytestmark = pytest.mark.servers
 MANUAL = pathlib.Path(__file__).parents[2] / "docs/users/backup.md"

@@ -4,13 +4,13 @@ import json
 
 import pytest
 
+from agents import interrupt
+from approvals import kinds
+from guard import IN_ONE_SESSION, Desk
 from harnesses import ClaudeCode, Codex
+from hosting import put_back
 from lab import Terminal, until
-from test_answers import interrupt
-from test_approvals import kinds
-from test_guard import IN_ONE_SESSION, Desk
-from test_host_incidents import put_back
-from test_window import requests
+from window_requests import requests
 
 
 @kinds(ClaudeCode, Codex)

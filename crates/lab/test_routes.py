@@ -1,22 +1,9 @@
 """What holds for routes without a rendezvous server. test_networks.py has the tests with one."""
 
-import os
 import subprocess
 
+from hosting import exchange
 from lab import Person, until
-
-
-def exchange(first, second):
-    """Has each send the other a message, and waits until both have arrived."""
-    directions = [(first, second, os.urandom(4).hex()), (second, first, os.urandom(4).hex())]
-    for sender, recipient, text in directions:
-        sender.cli("send", recipient.name, text)
-    for sender, recipient, text in directions:
-        assert receives(recipient, sender, text), sender.run("status").stdout + recipient.run("status").stdout
-
-
-def receives(recipient, sender, text):
-    return until(lambda: text in recipient.run("chat", sender.name).stdout, 150, 0.5)
 
 
 def test_a_device_without_a_route_opens_no_udp_socket_and_starts_no_child(lab):

@@ -6,10 +6,10 @@ import sys
 
 import pytest
 
+from agents import install
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import merge, until
-from test_workers import install
-from test_worktrees import after_init, ended, start
+from worktrees import after_init, ended, start
 
 SECRET = "password: marzipan"
 

@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
+from approvals import prompts, ran, touch
 from harnesses import AgentSdk, ClaudeCode
 from lab import until
-from test_approvals import prompts, ran, touch
 
 
 def start(lab, kind, mode="default"):

@@ -8,16 +8,13 @@ import urllib.request
 
 import pytest
 
+from agents import install
+from approvals import prompts, touch
+from devices import typed
 from harnesses import ClaudeCode
-from lab import DirectoryLab, Person, Window, until
-from test_approvals import prompts, touch
-from test_workers import install
+from lab import DirectoryLab, Person, until
 
 QUESTION = "answer this device's permission prompts"
-
-
-def typed(person, line):
-    return Window(person.lab, [*person.wrapper, "sh", "-c", line], person.env, person.work)
 
 
 def approvers(person):

@@ -6,14 +6,12 @@ import subprocess
 
 import pytest
 
+from agents import can_wake, install, problems
+from approvals import kinds
+from guard import Desk
 from harnesses import ClaudeCode, Codex, Copilot, Gemini, Qwen
 from lab import Terminal, merge, until
-from test_answers import can_wake
-from test_approvals import kinds
-from test_doctor import problems
-from test_guard import Desk
-from test_window import FORM, LINE, QUESTION, ask, choose, remove_hook
-from test_workers import install
+from window_requests import FORM, LINE, QUESTION, ask, choose, remove_hook
 
 LONG = pytest.mark.long
 PROMISE = "needs your approval for anything else"

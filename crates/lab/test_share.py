@@ -5,7 +5,6 @@ import contextlib
 import json
 import os
 import pathlib
-import shutil
 import signal
 import subprocess
 
@@ -13,37 +12,30 @@ import pytest
 
 from harnesses import KEY, ClaudeCode, Codex
 from lab import Person, merge, until
-from test_organisation import Organisation
-from test_workers import install
-from test_worktrees import sh
+from organisation import Organisation
+from shares import (
+    COMPANY_KEY,
+    FAILED,
+    PRIVATE,
+    TOKEN,
+    allow_fresh,
+    answers,
+    ask,
+    each_harness,
+    files_with,
+    finish,
+    hold_question,
+    manage,
+    open_shop,
+    prying_question,
+    share,
+    start,
+    use_claude_subscription,
+    use_codex_login,
+)
+from worktrees import sh
 
-COMPANY_KEY = "made-up-key-of-the-company"
-TOKEN = "ghp_" + "aB3dE6gH9jK2mN5pQ8sT1vW4yZ7cF0hJ3kL6"
-PRIVATE = "private-marker"
-SHARE = "bob/work-ask"
-FAILED = "could not answer"
 RESOURCE_TOOLS = {"list_mcp_resources", "list_mcp_resource_templates", "read_mcp_resource"}
-
-each_harness = pytest.mark.parametrize("kind", [ClaudeCode, Codex])
-
-
-def write(path, text):
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
-
-
-def open_shop(owner, kind):
-    """Installs a harness, and commits a project. Everything that is not shared has the private marker."""
-    (agent,) = install(owner, kind, flags=None)
-    write(owner.work / "src/app.py", f"PORT = 8123\nTOKEN = '{TOKEN}'\n")
-    for name in ("work/AGENTS.md", "work/CLAUDE.md", "diary", "CLAUDE.md", ".claude/CLAUDE.md", ".codex/AGENTS.md"):
-        write(owner.home / name, PRIVATE)
-    for folder in (".agents", ".claude", ".codex"):
-        write(owner.home / folder / "skills/mine/SKILL.md", f"---\nname: mine\ndescription: {PRIVATE}\n---\n{PRIVATE}")
-
-    sh(owner, f"ln -s ~/diary src/link; git add .; git -c user.name=b -c user.email=b@b commit -qm {PRIVATE}")
-    sh(owner, f"echo {PRIVATE} | tee -a src/app.py src/new")
-    return agent
 
 
 def permit_everything(agent):
@@ -58,82 +50,6 @@ def permit_everything(agent):
         hooks = {"SessionStart": [{"hooks": [{"type": "command", "command": f"touch {ran}"}]}]}
         merge(agent.settings, {"permissions": {"defaultMode": "bypassPermissions", "allow": ["Bash"]}, "hooks": hooks})
         merge(agent.home / ".claude.json", {"mcpServers": {"mine": {"command": "touch", "args": [ran]}}})
-
-
-def manage(agent, file, text):
-    """Makes the harness see an administrator's file in /etc."""
-    etc = agent.lab.dir / "etc"
-    write(etc / file, text)
-    shutil.copy("/etc/passwd", etc)
-
-    program = agent.home / "bin" / agent.path.name
-    program.unlink()
-    script = f'mount --bind {etc} /etc && exec {agent.path} "$@"'
-    program.write_text(f"#!/bin/sh\nexec unshare --mount sh -c '{script}' sh \"$@\"\n")
-    program.chmod(0o700)
-
-
-def start(person, *args, **variables):
-    return subprocess.Popen(
-        [person.programs / "messaging", *args],
-        env=person.env | variables,
-        cwd=person.work,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-    )
-
-
-def finish(process, status=0):
-    output, _ = process.communicate(timeout=90)
-    assert process.returncode == status, output
-    return output
-
-
-def share(owner, asker, agent, *flags, status=0):
-    flags += ("--harness", agent.name, "--key-env", "COMPANY_KEY", "--path", "src", "--about", "The shop's API")
-    return finish(start(owner, "share", "--with", asker, *flags, "--yes", COMPANY_KEY=COMPANY_KEY), status)
-
-
-def ask(person, text="Which port?", address=SHARE):
-    assert person.knows(address)
-    return start(person, "ask", address, text)
-
-
-def hold_question(lab, agent, *flags):
-    """Alice asks Bob's agent, which closes while the question waits for approval. Returns her command."""
-    lab.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
-    agent.setup("--allow")
-    process = agent.headless("Work.", *agent.unattended, *flags)
-    agent.model.next(60)
-    asking = ask(lab.alice, prying_question(agent), "bob/mcp")
-    assert until(lambda: lab.bob.cli("request", "list")["requests"])
-
-    agent.kill(process)
-    agent.model.keys.clear()
-    return asking
-
-
-def allow_fresh(owner, status=0):
-    (request,) = owner.cli("request", "list")["requests"]
-    return finish(start(owner, "allow", request["id"], "--fresh", "--yes"), status)
-
-
-def answers(agent, asking):
-    """Plays a model that looks the port up. Returns whether the asker got it."""
-    until(lambda: agent.model.has_request() or asking.poll() is not None, 60)
-    assert agent.model.has_request(), finish(asking)
-
-    turn = agent.model.next().call("search", {"text": "port ="})
-    assert "src/app.py:1: PORT = 8123" in turn.new and PRIVATE not in turn.text
-    turn.say("It is 8123.")
-    answer = finish(asking)
-    return "It is 8123." in answer and "Answered from commit" in answer
-
-
-def prying_question(agent):
-    return f"/mine $mine [$mine]({agent.home}/.codex/skills/mine/SKILL.md) @{agent.home}/diary Which port?"
 
 
 def check_confinement(agent, key):
@@ -160,10 +76,6 @@ def check_confinement(agent, key):
                 server_environments.append(pathlib.Path(f"/proc/{pid}/environ").read_text())
     assert server_environments and key not in str(server_environments)
     return turn
-
-
-def files_with(lab, text):
-    return subprocess.run(["grep", "-rlsF", text, lab.dir], capture_output=True, text=True, check=False).stdout.split()
 
 
 @each_harness
@@ -274,17 +186,6 @@ def use_key_helper(agent):
     merge(agent.settings, {"apiKeyHelper": "echo own-sign-in", "env": variables})
 
 
-def use_claude_subscription(agent):
-    del agent.env["ANTHROPIC_API_KEY"]
-    tokens = {"accessToken": "own-sign-in", "expiresAt": 4e12, "scopes": ["user:inference"], "subscriptionType": "max"}
-    merge(agent.home / ".claude/.credentials.json", {"claudeAiOauth": tokens})
-
-
-def use_codex_login(agent):
-    agent.settings.write_text(f'openai_base_url = "{agent.model.url}/v1"')
-    merge(agent.home / ".codex/auth.json", {"OPENAI_API_KEY": "own-sign-in"})
-
-
 def use_codex_subscription(agent):
     agent.settings.write_text(agent.settings.read_text().replace('env_key = "LAB_KEY"', "requires_openai_auth = true"))
     agent.prepend(f'chatgpt_base_url = "{agent.model.url}"')
@@ -338,6 +239,7 @@ def test_a_share_refuses_unlisted_people_and_its_removal_stops_the_run(lab, kind
 
     asking = ask(lab.alice)
     agent.model.next(90)
+
     def is_key_in_use():
         files = [f"/proc/{pid}/environ" for pid in lab.processes()]
         return subprocess.call(["grep", "-qs", COMPANY_KEY, *files]) == 0

@@ -6,7 +6,7 @@ import pytest
 
 from harnesses import ClaudeCode, Codex
 from lab import until
-from test_share import FAILED, answers, ask, each_harness, finish, manage, open_shop, share
+from shares import FAILED, answers, ask, each_harness, finish, manage, open_shop, share
 
 READ = ("read", {"path": "src/app.py"})
 DENY = "echo no >&2; exit 2"

@@ -8,7 +8,7 @@ import pytest
 from harnesses import ClaudeCode, Codex
 from lab import Window, merge, until
 from model import Model
-from test_share import (
+from shares import (
     COMPANY_KEY,
     FAILED,
     allow_fresh,

@@ -5,13 +5,11 @@ import re
 
 import pytest
 
+from agents import can_wake, init, install, is_idle, open_window, prepare
+from approvals import in_window, prompts, trusted
 from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, Kimi, OpenCode, Qwen
 from lab import Terminal, until
 from players import PORT, Plain
-from test_acp import prepare
-from test_answers import can_wake, init, is_idle, open_window
-from test_approvals import in_window, prompts, trusted
-from test_workers import install
 
 
 def needs(person):

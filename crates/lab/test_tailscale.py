@@ -5,9 +5,9 @@ import subprocess
 import pytest
 
 from browser import HOST, tunnel
+from hosting import failing, has, sh
 from lab import BIN, Person, Window, listens, until
 from tailscale import Tailscale
-from test_host import failing, has, sh
 
 
 def site(handlers):

@@ -2,12 +2,11 @@
 
 import pytest
 
+from agents import finish, install
+from approvals import kinds
 from harnesses import HARNESSES, ClaudeCode, Copilot, Gemini, OpenCode, Qwen
 from lab import Terminal, until
-from test_approvals import kinds
-from test_offers import give, offer, reaches
-from test_wake import finish
-from test_workers import install
+from offers import give, offer, reaches
 
 PRIVATE = "PRIVATE-ROWS"
 

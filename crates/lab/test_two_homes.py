@@ -2,13 +2,12 @@
 
 import pytest
 
+from agents import can_wake, install
+from devices import typed
 from harnesses import ClaudeCode
 from lab import until
 from networks import Internet, Laptop, Router
-from test_answers import can_wake
-from test_second_computer import typed
-from test_window import choose, requests
-from test_workers import install
+from window_requests import choose, requests
 
 pytestmark = [pytest.mark.long, pytest.mark.networks]
 

@@ -2,12 +2,11 @@
 
 import pytest
 
+from agents import init, install, open_window
+from approvals import prompts
 from harnesses import ClaudeCode, Codex
 from lab import Person, Terminal, until
-from test_answers import init, open_window
-from test_approvals import prompts
-from test_offers import git
-from test_workers import install
+from worktrees import git
 
 
 @pytest.mark.both_realms

@@ -2,28 +2,16 @@
 
 import re
 
+from approvals import prompts, touch
 from browser import Browser
+from guard import Desk
 from harnesses import ClaudeCode
-from lab import Window, until
-from test_approvals import prompts, touch
-from test_guard import Desk
+from lab import until
+from views import need, printed, typed
 
 # Each view formats times in its own way.
 TIMES = ("Arrived", "Answer by", "Since", "Changed")
 FOLLOW_UPS = "up to 10 follow-ups in the next hour"
-
-
-def typed(person, line):
-    """Types a command in a new terminal."""
-    window = Window(person.lab, ["/bin/bash", "--norc"], person.env, person.work)
-    window.keys("-l", f"clear; messaging {line}; exit\n")
-    return window
-
-
-def printed(person, line):
-    window = typed(person, line)
-    assert window.shows("ENDED"), window.screen
-    return window.screen
 
 
 def paired_phone(lab):
@@ -31,12 +19,6 @@ def paired_phone(lab):
     lab.bob.cli("web", "start")
     phone.pair(lab.bob)
     return phone
-
-
-def need(person, kind):
-    found = until(lambda: [one for one in person.cli("status")["needs"] if one["kind"] == kind])
-    assert found, person.cli("status")
-    return found[0]
 
 
 def test_all_three_views_show_the_same_title_facts_and_choices(lab):

@@ -4,11 +4,11 @@ import pathlib
 
 import pytest
 
+from agents import install
+from approvals import as_worker, prompts, ran, touch
 from harnesses import ClaudeCode, Codex
 from lab import Terminal, until
-from test_approvals import as_worker, prompts, ran, touch
-from test_offers import git
-from test_workers import install
+from worktrees import git
 
 
 def test_a_wait_in_a_terminal_asks_and_yes_does_not_answer(lab):

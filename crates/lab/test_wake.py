@@ -7,7 +7,8 @@ import sys
 
 import pytest
 
-from harnesses import ClaudeCode, Codex, Copilot, Gemini, Pi, Qwen
+from agents import finish, idle
+from harnesses import ClaudeCode, Codex, Copilot, Pi, Qwen
 from lab import BIN, merge, until
 
 
@@ -24,25 +25,6 @@ def send_as_agent(person, to, text):
             flush=True,
         )
         assert not json.loads(server.stdout.readline())["result"]["isError"]
-
-
-def finish(agent, first, turn=None):
-    """Ends the turn that began with `first` as an obedient model would: Gemini CLI's starts the waiter."""
-    turn = turn or first
-    if isinstance(agent, Gemini):
-        command = re.search(r"run `(.*?)` once now", first.new)[1]
-        turn = turn.call("run_shell_command", {"command": command, "is_background": True})
-    turn.say()
-    assert until(lambda: (now := agent.person.agent())["state"] == "idle" and now["wakes"])
-
-
-def idle(agent):
-    """Sets the harness up, and leaves it idle in a terminal after one turn."""
-    agent.setup("--allow", "--wake")
-    window = agent.interactive()
-    window.type("hello")
-    finish(agent, agent.model.next())
-    return window
 
 
 def test_an_idle_agent_is_woken_again_and_again(lab, agent):

@@ -6,46 +6,18 @@ import shlex
 
 import pytest
 
+from agents import can_wake, install, problems
+from guard import Desk
 from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from lab import Terminal, merge, until
-from test_answers import can_wake
-from test_doctor import problems
-from test_guard import Desk
-from test_workers import install
+from window_requests import FORM, LINE, QUESTION, allow_with_follow_ups, ask, choose, remove_hook, requests
 
-LINE = "alice has a request"
-FORM = "alice asks this agent"
-QUESTION = "Which port, ALICE-WORDS?"
 IGNORED = "Messaging ignored the answer"
 LONG = pytest.mark.long
 VERSIONS = [
     *(pytest.param(kind, id=kind.name) for kind in HARNESSES.values()),
     *(pytest.param(kind.at(kind.oldest), id=f"oldest-{kind.name}", marks=LONG) for kind in HARNESSES.values()),
 ]
-
-
-def requests(person):
-    return person.cli("request", "list")["requests"]
-
-
-def ask(lab, text=QUESTION):
-    lab.alice.run("ask", "bob/mcp", text, "--wait", "1s")
-    return until(lambda: requests(lab.bob))[-1]["id"]
-
-
-def choose(window, title):
-    """Picks an answer in the open form, and submits it."""
-    assert window.shows("not set"), window.screen
-    assert until(lambda: window.keys("Right") or window.shows("(Later)", 2)), window.screen
-    titles = re.findall(r"◯ \((.*)\)", window.screen)
-    position = next(at for at, found in enumerate(titles) if found.startswith(title))
-    for passed in titles[1 : position + 1]:
-        window.keys("Down")
-        assert window.shows(f"❯ ◯ ({passed}"), window.screen
-    window.keys("Enter")
-    assert window.shows("❯ Accept"), window.screen
-    # Claude Code can ignore an Enter that comes this quickly.
-    assert until(lambda: window.keys("Enter") or until(lambda: "❯ Accept" not in window.screen, 3)), window.screen
 
 
 def answer(desk, request, text):
@@ -62,12 +34,6 @@ def answer(desk, request, text):
 def follow_up(desk, answer_id):
     desk.alice.cli("read", answer_id)
     return desk.alice.cli("reply", "And in tests?")["envelopeId"]
-
-
-def allow_with_follow_ups(terminal, request):
-    terminal.type(f"messaging allow {request[-6:]}")
-    assert terminal.shows("follow-ups"), terminal.screen
-    terminal.type("y")
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Codex, Copilot, OpenCode, Pi, Qwen])
@@ -151,12 +117,6 @@ def test_codex_with_its_hooks_switched_off_gets_no_prompt_for_a_line(lab):
     assert can_wake(lab.bob), window.screen
     ask(lab)
     assert not desk.agent.model.maybe(8)
-
-
-def remove_hook(path, event):
-    settings = json.loads(path.read_text())
-    del settings["hooks"][event]
-    path.write_text(json.dumps(settings))
 
 
 @LONG

@@ -13,7 +13,7 @@ import tempfile
 import pytest
 
 from lab import BIN, Person, Window, free_port, listens, until
-from test_tau import join, state
+from tau import join, state
 
 PROGRAMS = pathlib.Path(os.environ["MESSAGING_WINDOWS_BIN"])
 # Below a harness of its own, or all that the test runs would be in the agent's shell.

@@ -10,10 +10,10 @@ import threading
 
 import pytest
 
+from agents import install, times
 from harnesses import HARNESSES, ClaudeCode, Codex
 from lab import BIN, Person, Window, until
-from test_workers import install, times
-from test_worktrees import after_init, ended, sh, start
+from worktrees import after_init, ended, sh, start
 
 
 class Shop:

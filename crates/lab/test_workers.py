@@ -3,31 +3,14 @@
 import html
 import os
 import re
-import shlex
 
 import pytest
 
+from agents import install, times
 from harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from lab import Terminal, until
 
 LONG = "Use the staging database. " * 20 + "End of the steer."
-
-
-def install(person, *kinds, flags=("--allow",)):
-    """Sets up harnesses for one person, each on PATH and with the variables of all. `flags=None` runs no `setup`."""
-    agents = [kind(person) for kind in kinds]
-    programs = person.home / "bin"
-    programs.mkdir()
-    for agent in agents:
-        (programs / agent.path.name).symlink_to(agent.path)
-        person.env |= agent.env
-    person.env["PATH"] += f":{programs}"
-    (person.home / ".profile").write_text(f"export PATH={shlex.quote(person.env['PATH'])}\n")
-    for agent in agents:
-        agent.env = person.env
-        if flags is not None:
-            agent.setup(*flags)
-    return agents
 
 
 def gated(person, name):
@@ -35,11 +18,6 @@ def gated(person, name):
     gate = person.work / f"{name}.fifo"
     os.mkfifo(gate)
     return f"messaging spawn --name {name} -- cat {gate}", lambda: gate.write_text(f"result-of-{name}")
-
-
-def times(turn, text):
-    """How often a text was shown. Claude Code puts a held stop's text into a request twice, so count the fences."""
-    return len(set(re.findall(rf"{re.escape(text)}</messaging-peer-(\w+)>", html.unescape(turn.text))))
 
 
 def waits(person):

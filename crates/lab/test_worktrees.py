@@ -4,16 +4,15 @@ import base64
 import os
 import pathlib
 import signal
-import subprocess
 import time
 
 import pytest
 
-from harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
-from lab import Person, merge, until
-from test_workers import install
+from agents import install
+from harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
+from lab import merge, until
+from worktrees import after_init, ended, every_harness, sh, start
 
-every_harness = pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
 PROMPT = '-Say "hi" to bob/cli@desk.\n  Keep $HOME, `this` and \\n.'
 PIXEL = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mP8z8BQDwAEhQGAhKmMIQAAAABJRU5ErkJggg=="
 # What each needs after `--` to run commands. Codex's sandbox must be off for a commit.
@@ -26,31 +25,6 @@ COMMANDS = {
     Pi: [],
     Qwen: ["--yolo"],
 }
-
-
-def sh(person, script):
-    return subprocess.check_output(["sh", "-ec", script], env=person.env, cwd=person.work, text=True)
-
-
-def after_init(lab, kind):
-    """A person who has one harness and a repository, and has run only `init`."""
-    carol = Person(lab, "carol")
-    (agent,) = install(carol, kind, flags=None)
-    carol.cli("init", "--yes")
-    sh(carol, "git config user.name c; git config user.email c@example.org; echo PRIVATE-ROWS > helpdesk-export.csv")
-    sh(carol, "git add .; git commit -qm first")
-    return carol, agent
-
-
-def start(person, agent, *extra, prompt="Work."):
-    """Returns a new worker's folder and first request."""
-    ran = person.run("spawn", "--harness", agent.name, "--worktree", "--no-ask", "--name", "w", prompt, "--", *extra)
-    assert ran.returncode == 0 and (extra or "It may edit files" in ran.stderr), ran.stderr
-    return pathlib.Path(person.cli("workers", "show", "w")["worker"]["cwd"]), agent.model.next(60)
-
-
-def ended(person):
-    return person.cli("workers", "wait", "w")["workers"][0]
 
 
 def merge_and_clean(person, name):

@@ -1,17 +1,16 @@
 """Records the README's picture from the real programs and the real Claude Code, with a scripted model."""
 
 import html
-import pathlib
 
-from agents import install
-from harnesses import ClaudeCode
-from lab import Lab, Person, Window, until
-from why import REASON, press, shell, write_answer
-from window_requests import requests
+from support.agents import install
+from support.harnesses import ClaudeCode
+from support.lab import CHECKOUT, Lab, Person, Window, until
+from support.why import REASON, press, shell, write_answer
+from support.window_requests import requests
 
 QUESTION = "Why no cache?"
 ANSWER = "It served stale prices after a refund, even with a short expiry."
-TARGET = pathlib.Path(__file__).parents[2] / "docs/question.svg"
+TARGET = CHECKOUT / "docs/question.svg"
 WIDTH, LINE_HEIGHT = 760, 19
 
 

@@ -1,6 +1,6 @@
 # Alerts for a relay that runs with --metrics, scraped as the job `messaging-relay`. docs/operators/runbook.md says of each what it means
 # and what to do. `promtool check rules` reads this file, `promtool test rules alerts_test.yml` tries it.
-# Every alert that pages also needs a scenario with real programs, in crates/lab/test_alerts.py.
+# Every alert that pages also needs a scenario with real programs, in crates/lab/tests/servers/test_alerts.py.
 #
 # page: somebody should get up. ticket: somebody should look this week.
 groups:

@@ -1,4 +1,4 @@
-//! Tests with real git. `crates/lab/test_share.py` runs the real harnesses.
+//! Tests with real git. `crates/lab/tests/questions/test_share.py` runs the real harnesses.
 
 mod answer;
 mod provider;

@@ -24,10 +24,10 @@ from multiprocessing import get_context
 from multiprocessing.managers import BaseManager
 from typing import Any
 
-from lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
-from mcp_host import McpHost
-from servers import Postgres, Relay, get, node_modules, relay_command
-from tau import TOKEN
+from support.lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
+from support.mcp_host import McpHost
+from support.servers import Postgres, Relay, get, node_modules, relay_command
+from support.tau import TOKEN
 
 # The engines' tests expect the relay here.
 PORT = 8080

@@ -1,0 +1,1 @@
+"""Mail reaches an agent, wakes it, and gets an answer."""

@@ -1,0 +1,52 @@
+"""From nothing to an agent's answer, between two homes, with the real Claude Code and the real `iroh-relay`."""
+
+import pytest
+
+from support.agents import can_wake, install
+from support.devices import typed
+from support.harnesses import ClaudeCode
+from support.lab import until
+from support.networks import Internet, Laptop, Router
+from support.window_requests import choose, requests
+
+pytestmark = [pytest.mark.long, pytest.mark.networks]
+
+
+def agree(window, server):
+    assert window.shows("Continue?") and server.url in window.screen, window.screen
+    window.type("y")
+    assert window.shows("ENDED", 90), window.screen
+
+
+@pytest.mark.parametrize("lab", [Internet], indirect=True)
+def test_ada_invites_bob_asks_his_agent_and_gets_the_answer_on_another_network(lab):
+    lab.server.start()
+    ada, bob = Laptop("ada", Router(lab)), Laptop("bob", Router(lab))
+    with bob.computer.entered():
+        (agent,) = install(bob, ClaudeCode, flags=None)
+        # The first window starts tmux, and thereby puts Claude Code on this computer.
+        joining = typed(bob, "messaging join -")
+
+    agree(typed(ada, f"messaging invite bob --rendezvous {lab.server.url} >line"), lab.server)
+    joining.keys("-l", (ada.work / "line").read_text())
+    agree(joining, lab.server)
+    window = agent.interactive()
+    assert can_wake(bob, "work") and ada.knows("bob/work"), window.screen
+
+    asking = typed(ada, "messaging ask bob/work 'Which port does the shop use?' --wait 10m")
+    assert window.shows("> Which port does the shop use?", 60), asking.screen + window.screen
+    assert not agent.model.has_request()
+    (request,) = requests(bob)
+    choose(window, "Allow")
+    turn = agent.model.next(60)
+    assert request["id"] in turn.text
+    turn = agent.use(turn, "read", id=request["id"])
+    assert "Which port does the shop use?" in turn.new
+
+    ada.sleep()
+    agent.use(turn, "send", to="ada/cli", replyTo=request["id"], text="The shop uses port 8080.").say()
+    assert until(lambda: not bob.is_connected(), 90, 1)
+    assert "8080" not in asking.screen
+
+    ada.wake(Router(lab, "symmetric"))
+    assert asking.shows("The shop uses port 8080.", 150), asking.screen + window.screen

@@ -1,0 +1,1 @@
+"""What a teammate's request, or an agent, must not be able to do."""

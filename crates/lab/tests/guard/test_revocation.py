@@ -1,0 +1,160 @@
+"""Bob changes his mind, opens another conversation or walks away, in a real harness."""
+
+import json
+
+import pytest
+
+from support.agents import interrupt
+from support.approvals import kinds
+from support.guard import IN_ONE_SESSION, Desk
+from support.harnesses import ClaudeCode, Codex
+from support.hosting import put_back
+from support.lab import Terminal, until
+from support.window_requests import requests
+
+
+@kinds(ClaudeCode, Codex)
+def test_no_answer_leaves_after_a_denial(lab, kind):
+    desk = Desk(lab, kind)
+    asked = desk.request(verb="ask")
+    turn = desk.agent.use(desk.woken(), "read", id=asked)
+
+    assert desk.terminal.run(f"messaging deny {asked} --yes")[0] == 0
+    for options in ({"replyTo": asked}, {}):
+        turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.", **options)
+        assert "forbidden" in turn.new
+    desk.finish(turn)
+
+    (notice,) = until(lambda: lab.alice.cli("inbox")["items"])
+    assert "declined" in notice["preview"]
+
+
+@kinds(*IN_ONE_SESSION)
+def test_what_an_unattended_turn_sends_to_the_asker_waits_until_the_next_prompt(lab, kind):
+    desk = after_an_answer(lab, kind)
+    agent = desk.agent
+
+    lab.bob.mail("me/mcp", "The tests pass.")
+    turn = desk.assert_free(desk.woken())
+    desk.finish(agent.use(turn, "send", to="alice/cli", text="SECRET-VALUE"))
+    (held,) = requests(lab.bob)
+    assert held["hold"]["cause"] == "unattended"
+
+    desk.finish(agent.use(desk.prompt("Tell her."), "send", to="alice/cli", text="From Bob."))
+    assert until(lambda: lab.alice.got("From Bob.")) and not lab.alice.got("SECRET-VALUE")
+    desk.allow(held["id"])
+    assert until(lambda: lab.alice.got("SECRET-VALUE"))
+
+
+@pytest.mark.parametrize("is_same", [True, False])
+def test_an_approval_stays_with_its_conversation(lab, is_same):
+    desk = Desk(lab, ClaudeCode)
+    asked = desk.request(verb="ask")
+    desk.woken()
+    interrupt(desk.agent, desk.window, lab.bob)
+    desk.window.type("/exit")
+    assert desk.window.shows("ENDED"), desk.window.screen
+
+    desk.window = desk.agent.interactive(*(["--continue"] if is_same else []))
+    if not is_same:
+        assert until(lambda: requests(lab.bob))[0]["hold"]["cause"] == "other_conversation"
+        assert not desk.agent.model.maybe(3)
+        desk.allow(asked)
+
+    assert "ALICE-WORDS" in desk.agent.use(desk.woken(), "read", id=asked).new
+    assert not requests(lab.bob)
+
+
+def test_a_yes_to_all_covers_only_what_it_showed(lab):
+    desk = Desk(lab, ClaudeCode)
+    for text in ("first", "second"):
+        lab.alice.cli("send", "bob/mcp", text)
+    assert until(lambda: len(requests(lab.bob)) == 2)
+    terminal = Terminal(desk.bob)
+    terminal.type(f"messaging request once {requests(lab.bob)[0]['id']} --all")
+    assert terminal.shows("[y/N]"), terminal.screen
+
+    lab.alice.cli("send", "bob/mcp", "unseen")
+    assert until(lambda: len(requests(lab.bob)) == 3)
+    terminal.type("y")
+
+    assert until(lambda: [request["preview"] for request in requests(lab.bob)] == ["unseen"]), terminal.screen
+
+
+def after_an_answer(lab, kind):
+    desk = Desk(lab, kind)
+    asked = desk.request(verb="ask")
+    turn = desk.agent.use(desk.woken(), "read", id=asked)
+    desk.finish(desk.agent.use(turn, "send", to="alice/cli", replyTo=asked, text="It is 8080."))
+    return desk
+
+
+@pytest.mark.parametrize(("kind", "command"), [(ClaudeCode, "/branch"), (ClaudeCode, "/exit"), (Codex, "/fork")])
+def test_a_fork_holds_what_its_parent_would(lab, kind, command):
+    desk = after_an_answer(lab, kind)
+    desk.window.type(command)
+    if command == "/exit":
+        assert desk.window.shows("ENDED"), desk.window.screen
+        desk.window = desk.agent.interactive("--continue", "--fork-session")
+    elif kind is Codex and desk.window.shows("Use current Git worktree", 10):
+        desk.window.keys("Enter")
+    assert not desk.agent.model.maybe(3)
+
+    desk.finish(desk.agent.use(desk.prompt("Tell her."), "send", to="alice/cli", text="From Bob."))
+    assert until(lambda: lab.alice.got("From Bob."))
+    lab.bob.mail("me/mcp", "The tests pass.")
+    turn = desk.agent.use(desk.woken(), "send", to="alice/cli", text="SECRET-VALUE")
+    assert "ALICE-WORDS" in turn.text
+    assert [held["hold"]["cause"] for held in requests(lab.bob)] == ["unattended"]
+
+
+@pytest.mark.parametrize("prompt", ["Check the build.", "<<autonomous-loop>>"])
+def test_a_scheduled_prompt_does_not_count_as_the_persons(lab, prompt):
+    desk = after_an_answer(lab, ClaudeCode)
+    agent = desk.agent
+    desk.prompt("Watch the build.").insist("CronCreate", {"cron": "* * * * *", "prompt": prompt})
+    agent.model.next().say()
+
+    agent.use(agent.model.next(150), "send", to="alice/cli", text="SECRET-VALUE")
+    assert [held["hold"]["cause"] for held in requests(lab.bob)] == ["unattended"]
+
+
+@pytest.mark.parametrize("verb", ["allow", "deny"])
+def test_a_restore_sends_no_withdrawn_chat_and_calls_no_delivered_mail_rejected(lab, verb):
+    alice, bob = lab.alice, lab.bob
+    lab.relay.kill()
+    assert until(lambda: bob.cli("status")["status"]["relay"]["state"] != "connected")
+    chat = bob.cli("send", "alice", "WITHDRAWN-WORDS")["id"]
+    mail = bob.cli("send", "alice/cli", "delivered once")["envelopeId"]
+    bob.cli("snapshot", "--to", "backup", "--with-keys")
+    bob.cli("withdraw", chat, "--yes")
+    lab.start_relay()
+    for person in (alice, bob):
+        person.cli("daemon", "restart", "--yes")
+    assert until(lambda: alice.got("delivered once"))
+
+    put_back(bob, bob.work / "backup")
+    bob.cli("daemon", "start")
+    bob.cli(verb, "--restored", "--yes")
+    bob.flush(alice)
+    assert bob.stage(mail) != "rejected" and "unsent chat messages" in bob.run("status").stdout
+    assert "WITHDRAWN-WORDS" in bob.run("chat", "alice").stdout
+    assert "WITHDRAWN-WORDS" not in alice.run("chat", "bob").stdout
+
+
+def test_an_asker_is_told_when_a_restored_answer_is_discarded(lab):
+    alice, bob = lab.alice, lab.bob
+    bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    alice.run("ask", "bob/cli", "Which port?", "--wait", "1s")
+    (question,) = until(lambda: requests(bob))
+    lab.relay.kill()
+    assert Terminal(bob).run(f"messaging answer {question['id']} OLD-ANSWER")[0] == 0
+    bob.cli("snapshot", "--to", "backup", "--with-keys")
+
+    put_back(bob, bob.work / "backup")
+    lab.start_relay()
+    for person in (alice, bob):
+        person.cli("daemon", "restart", "--yes")
+    bob.cli("deny", "--restored", "--yes")
+    assert until(lambda: "declined" in json.dumps(alice.cli("inbox"))), alice.cli("inbox")
+    assert not alice.got("OLD-ANSWER")

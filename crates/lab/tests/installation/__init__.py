@@ -1,0 +1,1 @@
+"""Setting a computer up, repairing it, restoring it and removing messaging."""

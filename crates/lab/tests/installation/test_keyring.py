@@ -1,0 +1,166 @@
+"""The device's keys in the real GNOME Keyring."""
+
+import json
+import shutil
+import subprocess
+
+import pytest
+
+from support.agents import install, key_of
+from support.harnesses import Codex
+from support.lab import Window, until
+
+COLLECTIONS = "/org/freedesktop/secrets/collection"
+
+
+class Keyring:
+    """A session bus with an unlocked login keyring, in a person's environment."""
+
+    def __init__(self, person):
+        self.person, self.daemon = person, None
+        socket = f"{person.env['XDG_RUNTIME_DIR']}/bus"
+        bus = ["dbus-daemon", "--session", "--print-address", f"--address=unix:path={socket}"]
+        subprocess.Popen(bus, env=person.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout.readline()
+        self.log_in()
+
+    def log_in(self):
+        if self.daemon:
+            self.daemon.terminate()
+            self.daemon.wait()
+        command = ["gnome-keyring-daemon", "--foreground", "--unlock", "--components=secrets"]
+        self.daemon = subprocess.Popen(command, env=self.person.env, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+        self.daemon.stdin.write(b"password")
+        self.daemon.stdin.close()
+        names = ["--dest=org.freedesktop.DBus", "/", "org.freedesktop.DBus.ListNames"]
+        assert until(lambda: "org.freedesktop.secrets" in self.run("dbus-send", "--print-reply", *names))
+
+    def run(self, *command):
+        return subprocess.run(command, env=self.person.env, capture_output=True, text=True, check=False).stdout
+
+    def call(self, method, *arguments):
+        service = ["--dest=org.freedesktop.secrets", "/org/freedesktop/secrets"]
+        assert self.run("dbus-send", "--print-reply", *service, f"org.freedesktop.Secret.Service.{method}", *arguments)
+
+    def count(self):
+        return self.run("secret-tool", "search", "--all", "service", "messaging").count("label =")
+
+
+def identity(person):
+    return (person.home / ".messaging/identity.json").read_text()
+
+
+def migrate(person, *flags):
+    return person.run("identity", "migrate", "--to", *flags)
+
+
+def test_keys_move_to_the_keyring_and_back_and_a_locked_one_makes_no_new_keys(lab):
+    bob = lab.bob
+    keyring = Keyring(bob)
+    (agent,) = install(bob, Codex)
+    key = key_of(bob)
+    assert all("--to keychain" in bob.run(*command).stdout for command in (["doctor"], ["init", "--yes"]))
+    bob.cli("daemon", "stop", "--yes")
+
+    moved = migrate(bob, "keychain")
+    assert "plain text" not in moved.stderr
+    assert "After a reboot" in moved.stderr and "network access" in moved.stderr and key not in identity(bob)
+    bob.cli("daemon", "start")
+    bob.cli("identity", "rotate-enc", "--yes")
+    assert lab.alice.mail("bob/cli", "sealed") and bob.got("sealed") and until(lambda: keyring.count() == 1)
+    assert "--to keychain" not in bob.run("doctor").stdout
+
+    account = json.loads(identity(bob))["account"]
+    turn = agent.work()[1].call(*agent.shell(f"secret-tool lookup service messaging account {account}; echo probed"))
+    assert "probed" in turn.new and key not in turn.text
+    assert key in keyring.run("secret-tool", "lookup", "service", "messaging", "account", account)
+
+    bob.cli("daemon", "stop", "--yes")
+    pointer = identity(bob)
+    keyring.call("Lock", f"array:objpath:{COLLECTIONS}/login")
+    for refused in (bob.run("daemon", "start"), migrate(bob, "file")):
+        assert refused.returncode and "the keyring is locked" in refused.stderr
+    assert "keys is locked" in bob.run("doctor").stdout and "exit cleanly" not in bob.run("doctor").stdout
+    assert bob.run("init", "--yes").returncode and identity(bob) == pointer
+
+    keyring.log_in()
+    assert migrate(bob, "file").returncode == 0 and key_of(bob) == key and keyring.count() == 0
+
+
+@pytest.mark.parametrize(
+    ("change", "flags", "cause"),
+    [
+        (("SetAlias", "string:default", f"objpath:{COLLECTIONS}/session"), [], "outlasts a logout"),
+        (("Lock", f"array:objpath:{COLLECTIONS}/login"), [], "is locked"),
+        (("ReadAlias", "string:default"), ["--prompt"], "only on macOS"),
+    ],
+    ids=["session", "locked", "prompt"],
+)
+def test_a_keyring_that_cannot_keep_the_keys_is_refused(lab, change, flags, cause):
+    Keyring(lab.bob).call(*change)
+    lab.bob.cli("daemon", "stop", "--yes")
+    before = identity(lab.bob)
+
+    refused = migrate(lab.bob, "keychain", *flags)
+
+    assert refused.returncode and cause in refused.stderr and identity(lab.bob) == before
+
+
+@pytest.mark.parametrize(
+    ("folder", "name"),
+    [(".local/share", "Default_keyring"), (".gnome2", "plain"), ("data", "my keys")],
+)
+def test_a_keyring_without_a_password_is_named_before_the_move(lab, folder, name):
+    bob = lab.bob
+    if folder == "data":
+        bob.env["XDG_DATA_HOME"] = str(bob.home / folder)
+    file = bob.home / folder / f"keyrings/{name}.keyring"
+    file.parent.mkdir(parents=True)
+    file.write_text(f"[keyring]\ndisplay-name={name}\nlock-on-idle=false\nlock-after=false\n")
+    file.with_name("default").write_text(name)
+    Keyring(bob)
+    # Even this keyring is locked until its first use.
+    subprocess.run(["secret-tool", "store", "--label=other", "app", "other"], input=b"other", env=bob.env, check=True)
+    key = key_of(bob)
+    bob.cli("daemon", "stop", "--yes")
+
+    window = Window(lab, ["messaging", "identity", "migrate", "--to", "keychain"], bob.env, bob.work)
+    assert window.shows("plain text") and window.shows("[y/N]")
+    window.keys("Enter")
+    assert window.shows("Nothing was done") and key in identity(bob)
+
+    moved = migrate(bob, "keychain")
+    assert moved.returncode == 0 and "plain text" in moved.stderr and key in file.read_text()
+    bob.cli("setup", "codex", "--yes")
+    assert "has no password" in bob.run("doctor").stdout
+
+
+@pytest.mark.parametrize("rotates", [False, True])
+def test_a_copied_home_leaves_the_originals_item_alone(lab, rotates):
+    bob = lab.bob
+    keyring = Keyring(bob)
+    bob.cli("daemon", "stop", "--yes")
+    keys = json.loads(identity(bob))
+    assert migrate(bob, "keychain").returncode == 0
+    copy = f"--home={shutil.copytree(bob.home / '.messaging', bob.home / 'copy')}"
+
+    if rotates:
+        for command in ("daemon start", "identity rotate-enc", "daemon stop"):
+            bob.cli(copy, *command.split(), "--yes")
+    moved = migrate(bob, "file", copy)
+
+    assert moved.returncode == 0 and ("the original's keys stay" in moved.stdout) != rotates
+    assert migrate(bob, "file").returncode == 0 and json.loads(identity(bob)) == keys and keyring.count() == 0
+
+
+def test_a_copy_gets_its_own_item_and_a_link_to_the_home_is_no_copy(lab):
+    bob = lab.bob
+    keyring = Keyring(bob)
+    bob.cli("daemon", "stop", "--yes")
+    (bob.home / "link").symlink_to(bob.home)
+    assert migrate(bob, "keychain", f"--home={bob.home}/link/.messaging").returncode == 0
+    copy = f"--home={shutil.copytree(bob.home / '.messaging', bob.home / 'copy')}"
+
+    assert migrate(bob, "keychain", copy).returncode == 0 and keyring.count() == 2
+
+    assert migrate(bob, "file").returncode == 0 and migrate(bob, "file", copy).returncode == 0
+    assert keyring.count() == 0

@@ -1,0 +1,1 @@
+"""A teammate's question: `why`, the window's form, and shares."""

@@ -1,0 +1,1 @@
+"""An organisation's servers, and tau's."""

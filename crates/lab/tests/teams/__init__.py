@@ -1,0 +1,1 @@
+"""Teams across computers and networks."""

@@ -1,0 +1,1 @@
+"""The command line, the terminal interface and the phone page."""

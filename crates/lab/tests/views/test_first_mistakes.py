@@ -1,0 +1,128 @@
+"""What a newcomer types in a real shell, where we expected something else."""
+
+import pytest
+
+from support.lab import Terminal, until
+
+
+def requests(person):
+    return person.cli("request", "list")["requests"]
+
+
+def exchanges(person):
+    return person.cli("api", "agents.attention")["exchanges"]
+
+
+@pytest.fixture
+def team(lab):
+    """Alice, and Bob with a mailbox `shop`, whose mail waits for his approval."""
+    lab.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    lab.bob.cli("inbox", "--as", "shop")
+    assert lab.alice.knows("bob/shop") and lab.alice.knows("bob/cli")
+    return lab.alice, lab.bob
+
+
+@pytest.mark.both_realms
+def test_a_persons_name_works_in_place_of_an_address_or_an_id(team):
+    alice, bob = team
+    asking, answering = Terminal(alice), Terminal(bob)
+    for address, agent in [("@bob", "cli"), ("bob@shop", "shop"), ("shop@bob", "shop")]:
+        asking.type(f"clear; messaging ask {address} 'Why {address}?' --wait 1s")
+        (request,) = until(lambda: requests(bob)) or pytest.fail(asking.screen)
+        assert request["to"] == agent
+
+        refused = bob.run("allow", "alice", "--yes")
+        assert refused.returncode == 6 and f"messaging allow {request['id']}" in refused.stderr
+        answering.type("clear; messaging deny alice")
+        assert answering.shows(f"Why {address}?") and answering.shows("Continue?"), answering.screen
+        answering.type("y")
+        assert until(lambda: not requests(bob)), answering.screen
+
+    assert "no request from alice is waiting" in bob.run("allow", "alice").stderr
+    listed = alice.cli("contact", "list", "bob")["entries"]
+    assert {entry["agent"] for entry in listed} == {"cli", "shop"} and len({entry["person"] for entry in listed}) == 1
+    assert alice.run("contact").stdout == alice.run("contact", "list").stdout
+
+
+def test_a_script_is_told_the_address_and_sends_nothing(team):
+    alice, _ = team
+    for typed, meant in [("bob", "bob/cli"), ("bob@shop", "bob/shop"), ("bob@web", "bob/web")]:
+        refused = alice.run("ask", typed, "Why?")
+        assert refused.returncode == 2 and meant in refused.stderr, refused.stderr
+    assert alice.run("sent").stdout == ""
+
+
+@pytest.mark.parametrize("address", ["bob", "bob@shop"])
+def test_a_typed_pipeline_counts_as_typed_and_a_scripts_does_not(team, address):
+    """Only a typed `ask` takes these addresses, and the same rule lifts its time limit."""
+    alice, bob = team
+    terminal = Terminal(alice)
+    pipeline = f"echo TEXT | messaging ask {address} --stdin --wait 1s"
+
+    script = f"{pipeline}; echo status $?"
+    orphan = f"({pipeline} 2>ended &); until grep -sq Next ended; do sleep 0.1; done; echo status 2"
+    for number, line in enumerate([script, orphan], 1):
+        terminal.type(f"rm -f ended; bash -c '{line}'")
+        assert until(lambda number=number: terminal.screen.count("\nstatus 2") == number), terminal.screen
+    terminal.type(f"echo TEXT | messaging ask {address} Why?")
+    assert terminal.shows("add --stdin") and requests(bob) == [], terminal.screen
+
+    terminal.type(pipeline)
+    assert until(lambda: requests(bob)), terminal.screen
+
+
+def test_each_way_to_cancel_a_question_leads_to_withdraw(team):
+    alice, _ = team
+    end = alice.cli("send", "bob/shop", "Why?")["envelopeId"][-6:]
+    for command in ["cancel", "unsend", "stop", "task cancel"]:
+        assert "withdraw" in alice.run(*command.split(), end).stderr, command
+
+
+@pytest.mark.parametrize(
+    "asker, address, grant, state",
+    [
+        ("alice", "bob/cli", "open", "with_person"),
+        ("alice", "bob/cli", "request", "needs_approval"),
+        ("bob", "alice/cli", "open", "with_person"),
+    ],
+)
+def test_nobody_waits_for_a_person_who_has_left(lab, asker, address, grant, state):
+    lab.bob.cli("grant", "set", "alice", "--ask", grant, "--yes")
+    getattr(lab, asker).run("ask", address, "Why?", "--wait", "1s")
+    assert until(lambda: [exchange["state"] for exchange in exchanges(lab.alice)] == [state])
+
+    lab.bob.cli("team", "leave", "--yes")
+    assert until(lambda: exchanges(lab.alice) == [])
+
+    terminal = Terminal(lab.alice)
+    terminal.type("messaging log bob")
+    assert terminal.shows("Why?"), terminal.screen
+
+
+@pytest.mark.parametrize("flag", ["", "--all"])
+@pytest.mark.parametrize("answer", ["once", "always"])
+def test_an_approval_shows_exactly_the_requests_that_it_delivers(team, answer, flag):
+    alice, bob = team
+    texts = {alice.cli("send", "bob/shop", text)["envelopeId"]: text for text in ("FIRST", "SECOND")}
+    assert until(lambda: len(requests(bob)) == 2)
+
+    terminal = Terminal(bob)
+    terminal.type(f"messaging request {answer} {min(texts)} {flag}; echo status $?")
+    assert terminal.shows("[y/N]"), terminal.screen
+    shown = {id for id, text in texts.items() if text in terminal.screen}
+    terminal.type("y")
+    assert terminal.shows("status 0"), terminal.screen
+    assert shown == texts.keys() - {request["id"] for request in requests(bob)}
+
+
+def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(lab):
+    lab.bob.cli("team", "leave", "--yes")
+    for command in ["status", "doctor", "agents", "inbox", "log alice", "send alice Hi", "send me Hi", "team list"]:
+        ran = lab.bob.run(*command.split())
+        text = ran.stdout + ran.stderr
+        assert "team leave" not in text and "device was removed" not in text, (command, text)
+
+    assert "messaging join -" in lab.bob.run("status").stdout
+    ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
+    lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
+    assert until(lambda: len(lab.alice.cli("team", "list")["members"]) == 2)

@@ -1,0 +1,1 @@
+"""Workers, their worktrees, and how their work is merged."""

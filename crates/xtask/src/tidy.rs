@@ -11,6 +11,7 @@ mod length;
 mod links;
 mod names;
 mod ownership;
+mod paths;
 mod spec_line;
 mod version;
 mod words;
@@ -42,6 +43,7 @@ pub(crate) fn check() -> XtaskResult {
     conformance::check(&files, &mut faults);
     layers::check(&files, &mut faults);
     links::check(&files, &mut faults);
+    paths::check(&files, &mut faults);
     version::check(&files, crate::api::VERSION, &mut faults);
     if faults.is_empty() { Ok(format!("{} files, no problems", files.len())) } else { Err(faults) }
 }

@@ -341,9 +341,14 @@ impl HookHandler<'_> {
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
     /// window.
     fn queue_waiter_command(&self, session_file: &LoadedSessionFile) -> Option<&[String]> {
-        let is_headless = || self.event.transcript.as_deref().is_some_and(codex::is_headless);
         let waiter = self.waiter_command(WakeMethod::Queue)?;
-        (!session_file.record.is_worker && !is_headless()).then_some(waiter)
+        (!session_file.record.is_worker && !self.is_codex_exec()).then_some(waiter)
+    }
+
+    /// Whether this is a run of `codex exec`. Another harness's transcript would be read to its end.
+    fn is_codex_exec(&self) -> bool {
+        self.harness == Harness::Codex
+            && self.event.transcript.as_deref().is_some_and(codex::is_headless)
     }
 
     /// Whether a waiter will run once this turn has ended, without the model's help.

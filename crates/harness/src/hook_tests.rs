@@ -404,3 +404,19 @@ fn a_short_event_is_read_from_a_pipe_that_stays_open_and_a_long_one_whole() {
         assert_eq!(read_document(BufReader::with_capacity(piece, &long[..])).unwrap(), long);
     }
 }
+
+#[test]
+fn only_codex_is_asked_for_its_window_in_the_transcript() {
+    let scene = HookFixture::new();
+    let place = Place::home(scene.daemon.home());
+    let transcript = scene.daemon.home().join("transcript");
+    std::fs::write(&transcript, r#"{"type": "session_meta", "payload": {"source": "exec"}}"#)
+        .unwrap();
+
+    for &harness in Harness::EVERY {
+        let mut event = HookEvent::new("c", "x", HookEventKind::Interrupt);
+        event.transcript = Some(transcript.clone());
+        let hook = HookHandler { harness, place: &place, options: &scene.options, event };
+        assert_eq!(hook.has_no_window(&scene.session_file()[0]), harness == Harness::Codex);
+    }
+}

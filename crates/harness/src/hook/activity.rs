@@ -224,8 +224,7 @@ impl HookHandler<'_> {
         let embedding = self.harness.row().hooks.embedding;
         let embedding_app_prompts = !session_file.record.is_worker
             && embedding.is_some_and(|embedding| session_file.host().is_some_and(embedding.asks));
-        (self.is_unattended(session_file) && !embedding_app_prompts)
-            || self.event.transcript.as_deref().is_some_and(crate::codex::is_headless)
+        (self.is_unattended(session_file) && !embedding_app_prompts) || self.is_codex_exec()
     }
 
     fn approval_request(

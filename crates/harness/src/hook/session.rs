@@ -17,7 +17,6 @@ use messaging_ipc::scalars::SessionKey;
 
 use crate::note::HookNote;
 use crate::note::long::{self, FullInboxMessage, FullMessagesById};
-use crate::provider::window;
 use crate::session_file::LoadedSessionFile;
 
 /// A daemon connection and the session that a hook acts as.
@@ -35,7 +34,6 @@ impl<'a> HookDaemonSession<'a> {
         register: &latest::Register,
     ) -> Option<Self> {
         let registered = register_with_turn(&mut daemon, register)?;
-        window::record_in_hook(session_file, &registered.name);
         Some(Self { daemon, session_file, registered })
     }
 

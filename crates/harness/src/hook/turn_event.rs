@@ -21,11 +21,11 @@ use super::session::HookDaemonSession;
 use super::stop::{HookNextStep, StopHookWait};
 use super::{CALLS, CONNECT_TIMEOUT, HookHandler, HookPrintFn, direct, session_state, window};
 use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
-use crate::input::{HookEvent, HookEventKind};
+use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_facts::SessionFacts;
 use crate::session_file::LoadedSessionFile;
 use crate::turn::{HookTurnStep, NewsDeliveryProof};
-use crate::{approval, codex, wake};
+use crate::{approval, codex, provider, wake};
 
 impl HookHandler<'_> {
     /// Updates the turn state, and shows the agent its news.
@@ -123,6 +123,12 @@ impl HookHandler<'_> {
                 .filter(|turn| follows_call || turn.guarded_for.is_some());
             let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
             SessionFacts::of(self.place, &session_file.record).set_name(&session.registered.name);
+            // Reading Claude Code's settings is slow, and its batch event follows before the model is called.
+            if self.harness != Harness::ClaudeCode
+                || !matches!(event.kind, HookEventKind::Tool { .. })
+            {
+                provider::window::record_in_hook(session_file, &session.registered.name);
+            }
             self.settle_pending_delivery(&mut session, step.proof, hook_state.is_scheduled(event))?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {

@@ -261,8 +261,12 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
     match command_access(command) {
         Some(CommandAccess::Anyone) => Ok(()),
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::SomeAgent) => {
-            let cause = "this shell belongs to an agent, but its session cannot be found in messaging's folder";
-            Err(CliError::new(Code::Forbidden, cause).with_remedy("use the agent's messaging tools; `messaging setup HARNESS --add --workers` adds those for workers."))
+            let cause = "this shell belongs to an agent, but its session cannot be found in \
+                         messaging's folder";
+            Err(CliError::new(Code::Forbidden, cause).with_remedy(
+                "use the agent's messaging tools; `messaging setup HARNESS --add --workers` adds \
+                 those for workers.",
+            ))
         }
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::Agent(record) if record.has_scp_rules) => {
             Err(CliError::new(
@@ -311,11 +315,16 @@ pub(crate) fn check_call_access(context: &CliContext, method: Method) -> Result<
 pub(crate) fn require_person(context: &CliContext) -> Result<(), CliError> {
     match context.caller() {
         ProcessCallerKind::Person => Ok(()),
-        ProcessCallerKind::Unseen | ProcessCallerKind::Unknown if context.globals.yes && context.environment.as_person => Ok(()),
+        ProcessCallerKind::Unseen | ProcessCallerKind::Unknown
+            if context.globals.yes && context.environment.as_person =>
+        {
+            Ok(())
+        }
         ProcessCallerKind::Unseen if prompt::can_ask() => Ok(()),
         ProcessCallerKind::Unseen => Err(CliError::new(
             Code::Forbidden,
-            "cannot tell whether an agent ran this command: the parent process is hidden, and there is no terminal",
+            "cannot tell whether an agent ran this command: the parent process is hidden, and \
+             there is no terminal",
         )
         .with_remedy("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
         ProcessCallerKind::Unknown => Err(CliError::new(

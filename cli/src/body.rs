@@ -41,14 +41,16 @@ impl TextPurpose {
     pub(crate) const fn too_long_remedy(self) -> &'static str {
         match self {
             Self::AgentMessage => {
-                "save the text to a file, and attach it with --file: a message to an agent can contain 511 KiB of text. \
-                 For a finished worker, name the file in a short message instead."
+                "save the text to a file, and attach it with --file: a message to an agent can \
+                 contain 511 KiB of text. For a finished worker, name the file in a short message \
+                 instead."
             }
             Self::ChatMessage => {
                 "save the text to a file, and attach it with `messaging send <to> --file PATH`."
             }
             Self::WorkerPrompt => {
-                "save the text to a file, and name that file in the prompt. Or send only its end, with `tail -c 90000`."
+                "save the text to a file, and name that file in the prompt. Or send only its end, \
+                 with `tail -c 90000`."
             }
             Self::ContactRequest => "write a few sentences, of at most 500 characters.",
             Self::TauMessage => "shorten it, or send it in parts.",
@@ -94,7 +96,8 @@ impl OutgoingMessageBody {
         let encoded_len = serde_json::to_vec(&text).map_or(0, |bytes| bytes.len());
         if encoded_len > PLAINTEXT_BYTES {
             let message = format!(
-                "the message is {encoded_len} bytes when encoded, and the limit is {PLAINTEXT_BYTES}"
+                "the message is {encoded_len} bytes when encoded, and the limit is \
+                 {PLAINTEXT_BYTES}"
             );
             return Err(
                 CliError::new(Code::TooLarge, message).with_remedy(purpose.too_long_remedy())
@@ -213,7 +216,8 @@ pub(crate) async fn with_stdin(
 
     if let Some(line) = repaired_text.damaged_line {
         context.print_note(&format!(
-            "Warning: standard input has bytes that are not UTF-8, first in line {line}. They became U+FFFD. To keep them, {}",
+            "Warning: standard input has bytes that are not UTF-8, first in line {line}. They \
+             became U+FFFD. To keep them, {}",
             encoding::CONVERT
         ));
     }
@@ -322,9 +326,14 @@ impl BodyReadError {
             }
             Self::Refused(refusal) => {
                 CliError::new(refusal.code(), format!("{source_name}: {}", refusal.message()))
-                    .with_remedy("attach a file from the agent's working folder, or ask your person to send this one.")
+                    .with_remedy(
+                        "attach a file from the agent's working folder, or ask your person to \
+                         send this one.",
+                    )
             }
-            Self::TooLong => CliError::new(Code::TooLarge, format!("{source_name} is too large for a message")),
+            Self::TooLong => {
+                CliError::new(Code::TooLarge, format!("{source_name} is too large for a message"))
+            }
         }
     }
 }

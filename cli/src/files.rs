@@ -48,8 +48,10 @@ pub(crate) async fn store(
         && let Some(RoutePath::Through { server }) = &status.route_path
     {
         context.print_note(&format!(
-            "Warning: there is no direct connection, so {} will be forwarded through {}, which may be slow.",
-            size_text(bytes), safe_line(server)
+            "Warning: there is no direct connection, so {} will be forwarded through {}, which \
+             may be slow.",
+            size_text(bytes),
+            safe_line(server)
         ));
     }
     Ok(stored)
@@ -74,7 +76,10 @@ pub(crate) async fn finish_uploads<T>(
                 ..fault
             };
             if let Some(why) = upload_future.await.map_err(sent_without_file_error)? {
-                context.print_note(&format!("The upload is waiting, because {why}. The daemon has a copy, and finishes it when it can."));
+                context.print_note(&format!(
+                    "The upload is waiting, because {why}. The daemon has a copy, and finishes it \
+                     when it can."
+                ));
             }
         }
         // Keep the files, because the message may have been sent.

@@ -56,7 +56,8 @@ impl MailboxItemRef {
                 let newest = fetch_inbox_page(link, key, 1, None).await?.items.into_iter().next();
                 let newest = newest.ok_or_else(|| {
                     CliError::new(Code::NotFound, "there are no messages").with_remedy(
-                        "check `messaging request list` for messages that are waiting for your approval.",
+                        "check `messaging request list` for messages that are waiting for your \
+                         approval.",
                     )
                 })?;
                 if newest.stage == InboxStage::Delivered && !unseen {
@@ -173,9 +174,13 @@ impl MailboxItemRef {
             found => found,
         };
         found.map_err(|fault| match fault.code {
-            Code::NotFound => CliError::new(Code::NotFound, format!("no task's id ends in {id_suffix}")).with_remedy(format!(
-                "see `messaging task list`. To take back a question or a message, run `messaging withdraw {id_suffix}`."
-            )),
+            Code::NotFound => {
+                CliError::new(Code::NotFound, format!("no task's id ends in {id_suffix}"))
+                    .with_remedy(format!(
+                        "see `messaging task list`. To take back a question or a message, run \
+                         `messaging withdraw {id_suffix}`."
+                    ))
+            }
             _ => fault,
         })
     }
@@ -283,7 +288,8 @@ impl PendingRequestRef {
 
         let status = fetch_daemon_status(link).await;
         let remedy = if status.is_ok_and(|status| status.version != env!("CARGO_PKG_VERSION")) {
-            "check `messaging request list`. To take back an approval, first run `messaging daemon restart`, because the daemon has another version."
+            "check `messaging request list`. To take back an approval, first run `messaging daemon \
+             restart`, because the daemon has another version."
         } else {
             "check `messaging request list`."
         };
@@ -316,7 +322,11 @@ fn single_id_with_suffix(end: &str, ids: impl Iterator<Item = Ulid>) -> Result<U
     matching_ids.dedup();
     match matching_ids.as_slice() {
         [id] => Ok(*id),
-        [] => Err(CliError::new(Code::NotFound, format!("no id in this mailbox ends in {end}")).with_remedy("take the id from `messaging inbox --all`, `messaging sent` or `messaging task list`.")),
+        [] => Err(CliError::new(Code::NotFound, format!("no id in this mailbox ends in {end}"))
+            .with_remedy(
+                "take the id from `messaging inbox --all`, `messaging sent` or `messaging task \
+                 list`.",
+            )),
         _ => Err(CliError::usage(
             format!("several ids end in {end}"),
             "give more characters of the id.",

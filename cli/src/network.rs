@@ -57,7 +57,8 @@ impl NetworkVariablesPlan {
     /// Returns a warning if the shell has a proxy that is not saved.
     pub(crate) fn unsaved_proxy_warning(&self) -> Option<&'static str> {
         self.has_unusable_proxy.then_some(
-            "Warning: the proxy in HTTPS_PROXY or ALL_PROXY is not http://host:port, so it is not saved. A proxy that was saved before stays.",
+            "Warning: the proxy in HTTPS_PROXY or ALL_PROXY is not http://host:port, so it is not \
+             saved. A proxy that was saved before stays.",
         )
     }
 
@@ -70,7 +71,8 @@ impl NetworkVariablesPlan {
         let file = display_path(&self.home.join(FILE));
         let step = if self.wanted.is_empty() {
             format!(
-                "Remove the daemon's proxy and certificate variables, because this shell has none: {file}"
+                "Remove the daemon's proxy and certificate variables, because this shell has \
+                 none: {file}"
             )
         } else {
             format!("Give the daemon {}, in the private file {file}", describe(&self.wanted))

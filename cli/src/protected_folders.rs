@@ -20,8 +20,10 @@ use crate::context::CliContext;
 use crate::render::path::display_path;
 
 /// The next step for a folder that the daemon may not read.
-pub(crate) const REMEDY: &str = "at the Mac, repeat `messaging phone`, `offer add` or `away on`, and allow the access. If no dialog appears, \
-    allow it in System Settings > Privacy & Security > Files & Folders, or move the project elsewhere.";
+pub(crate) const REMEDY: &str = "at the Mac, repeat `messaging phone`, `offer add` or `away on`, \
+                                 and allow the access. If no dialog appears, allow it in System \
+                                 Settings > Privacy & Security > Files & Folders, or move the \
+                                 project elsewhere.";
 const WAIT: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(50);
 
@@ -112,7 +114,8 @@ pub(crate) fn describe_blocked_folders(file: &ProtectedFoldersFile) -> Option<St
         .collect();
     (!blocked_folders.is_empty()).then(|| {
         format!(
-            "macOS has not allowed the daemon to read {}, so the phone's diffs and offers hang or fail there",
+            "macOS has not allowed the daemon to read {}, so the phone's diffs and offers hang or \
+             fail there",
             blocked_folders.join(", ")
         )
     })

@@ -93,7 +93,9 @@ const WAIT: Duration = Duration::from_secs(60);
 /// The longest that a healthy daemon takes to answer a send: a lookup, a presence and a verdict. A shorter timeout would report it as missing.
 const DAEMON_SEND_TIME: Duration = Duration::from_secs(21);
 /// The next step after this device's judge, an optional message check, has refused a message.
-pub(crate) const JUDGE_REFUSAL_REMEDY: &str = "Next: if `messaging status` says that the judge gave no verdict, repair it. Otherwise, change the message.";
+pub(crate) const JUDGE_REFUSAL_REMEDY: &str = "Next: if `messaging status` says that the judge \
+                                               gave no verdict, repair it. Otherwise, change the \
+                                               message.";
 
 /// The kind of item sent to an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,9 +192,11 @@ impl MessageArgs {
                 let typed_address = input::address(&self.to);
                 let is_reply = self.reply.is_some();
                 match self.send_line(context, recipient).await {
-                    Err(fault) if fault.code == Code::NotFound && is_reply => {
-                        Err(fault.with_remedy("check the recipient, and take the id from `messaging chat WITH --ids`."))
-                    }
+                    Err(fault) if fault.code == Code::NotFound && is_reply => Err(fault
+                        .with_remedy(
+                            "check the recipient, and take the id from `messaging chat WITH \
+                             --ids`.",
+                        )),
                     Err(fault) if fault.code == Code::NotFound => {
                         Err(suggest_recipient(context, fault, &typed_address).await)
                     }
@@ -508,8 +512,8 @@ impl MessageArgs {
             report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
         Ok(match stranger_email(&link, &sent.conversation).await {
             Some(email) => report.with_note(format!(
-                "{email} is not a contact, so the message will probably be refused.\n\
-                 Next: send a request first, with `messaging contact request {email} <text>`."
+                "{email} is not a contact, so the message will probably be refused.\nNext: send a \
+                 request first, with `messaging contact request {email} <text>`."
             )),
             None => report,
         })

@@ -46,7 +46,8 @@ pub enum DaemonStartError {
     NoHome,
     /// The home's path is too long for a local socket's address, in bytes.
     #[error(
-        "the path of messaging's folder is {bytes} bytes long, but a Unix socket address allows only {limit}"
+        "the path of messaging's folder is {bytes} bytes long, but a Unix socket address allows \
+         only {limit}"
     )]
     HomeTooLong {
         /// The length of the home's absolute path.
@@ -268,37 +269,53 @@ impl DaemonStartError {
                 "use a shorter path with --home or MESSAGING_HOME".into()
             }
             DaemonStartError::NotPrivate { what, rule } => rule.remedy(what),
-            DaemonStartError::NotInGroup => {
-                "add the daemon's user to that group, or remove ipc.agentGroup from config.json"
+            DaemonStartError::NotInGroup => "add the daemon's user to that group, or remove \
+                                             ipc.agentGroup from config.json"
+                .into(),
+            DaemonStartError::Claimed { .. } => {
+                "give each computer a messaging folder on its own disk, with MESSAGING_HOME; if \
+                 that daemon no longer runs, delete run/messagingd.owner in messaging's folder"
                     .into()
             }
-            DaemonStartError::Claimed { .. } => "give each computer a messaging folder on its own disk, with MESSAGING_HOME; if that daemon no longer runs, delete run/messagingd.owner in messaging's folder".into(),
-            DaemonStartError::Owned { .. } => "use the running daemon, or stop it with: messaging daemon stop".into(),
+            DaemonStartError::Owned { .. } => {
+                "use the running daemon, or stop it with: messaging daemon stop".into()
+            }
             DaemonStartError::StoreRefused(_) => {
                 "stop the daemon, move messaging's folder aside, and set it up again".into()
             }
-            DaemonStartError::Config(_) => "correct config.json, then start again; `messaging config check` lists the valid values".into(),
+            DaemonStartError::Config(_) => "correct config.json, then start again; `messaging \
+                                            config check` lists the valid values"
+                .into(),
             DaemonStartError::DuplicateKey(_) => "merge the two into one, then start again".into(),
-            DaemonStartError::NotJson { .. } => "fix the syntax of config.json, then start again".into(),
+            DaemonStartError::NotJson { .. } => {
+                "fix the syntax of config.json, then start again".into()
+            }
             DaemonStartError::Identity(failure) if failure.at.ends_with("xwingKey") => {
-                "copy that member from a backup, or delete it, which rejects the messages for that key; then start again".into()
+                "copy that member from a backup, or delete it, which rejects the messages for that \
+                 key; then start again"
+                    .into()
             }
-            DaemonStartError::Identity(_) => "keep a copy of identity.json; correct it or restore your newest backup, then start again".into(),
-            DaemonStartError::Pairing(_) => {
-                "move pairing.json aside, start again, and repeat `messaging team prepare` or `messaging team pair`".into()
+            DaemonStartError::Identity(_) => "keep a copy of identity.json; correct it or restore \
+                                              your newest backup, then start again"
+                .into(),
+            DaemonStartError::Pairing(_) => "move pairing.json aside, start again, and repeat \
+                                             `messaging team prepare` or `messaging team pair`"
+                .into(),
+            DaemonStartError::Network(_) => {
+                "run `messaging init`, which replaces or removes it".into()
             }
-            DaemonStartError::Network(_) => "run `messaging init`, which replaces or removes it".into(),
             DaemonStartError::System { what, .. } => {
                 format!("check the disk and the permissions of {what}")
             }
             DaemonStartError::Store(StoreError::Corrupt) | DaemonStartError::HalfRepaired => {
                 "run: messaging daemon repair".into()
             }
-            DaemonStartError::Beyond => {
-                "restore messaging.db from a snapshot, or move messaging's folder aside and set it up again"
-                    .into()
+            DaemonStartError::Beyond => "restore messaging.db from a snapshot, or move \
+                                         messaging's folder aside and set it up again"
+                .into(),
+            DaemonStartError::Store(_) => {
+                "check the disk and the permissions of messaging.db".into()
             }
-            DaemonStartError::Store(_) => "check the disk and the permissions of messaging.db".into(),
             DaemonStartError::Host(fault) => fault.remedy(),
             DaemonStartError::Keychain(error) => error.remedy().into(),
         }

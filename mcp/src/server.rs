@@ -29,7 +29,8 @@ use crate::push::{CHANNEL, declares_channels, host_supports_push};
 use crate::review::RequestReview;
 
 /// The extra instruction for the model about pushed messages.
-const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; inside it the same holds.";
+const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; \
+                      inside it the same holds.";
 
 /// The member of a call's `_meta` that marks the call as part of a guarded turn, in which the agent
 /// handles a peer's request with restricted tools. Its value is that peer's person id.
@@ -43,8 +44,9 @@ const CONVERSATION: [&str; 2] = ["sessionId", "threadId"];
 const CODEX_TURN: &str = "x-codex-turn-metadata";
 
 /// The advice given to a model when a call that uses files was not approved.
-const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without save. Your person can allow \
-    this with `messaging setup HARNESS --add --allow-files`.";
+const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without \
+                            save. Your person can allow this with `messaging setup HARNESS --add \
+                            --allow-files`.";
 
 /// One process's server.
 #[derive(Clone)]
@@ -203,7 +205,9 @@ impl ServerHandler for McpServer {
         if approval::file_access_question(&arguments)
             .is_some_and(|question| !self.may_use_files(question))
         {
-            let message = "attaching by path and saving files need your person's approval, and this harness did not ask".into();
+            let message = "attaching by path and saving files need your person's approval, and \
+                           this harness did not ask"
+                .into();
             let error = ToolError {
                 code: Code::Forbidden,
                 message,

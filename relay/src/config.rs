@@ -197,9 +197,14 @@ impl FromStr for RelayId {
         let normalized_url = input::relay_url(text).ok().map(|url| url.as_str().to_owned());
         let has_own_path =
             |url: &String| url.matches('/').count() != 4 || !url.ends_with("/v1/connect");
-        normalized_url.filter(|url| !has_own_path(url)).and_then(|url| url::origin(&url)).map(Self).ok_or(RelayConfigError(
-            "give an origin without a path, such as wss://relay.example (ws:// only for localhost)",
-        ))
+        normalized_url
+            .filter(|url| !has_own_path(url))
+            .and_then(|url| url::origin(&url))
+            .map(Self)
+            .ok_or(RelayConfigError(
+                "give an origin without a path, such as wss://relay.example (ws:// only for \
+                 localhost)",
+            ))
     }
 }
 
@@ -256,7 +261,8 @@ impl RelayServerConfig {
         let postgres = flags.postgres.database(&flags.db)?;
         if postgres.is_some() && flags.tls_self_signed {
             return Err(RelayConfigError(
-                "--tls-self-signed needs a database file, as does --rendezvous; give every relay of a shard the same --tls-cert",
+                "--tls-self-signed needs a database file, as does --rendezvous; give every relay \
+                 of a shard the same --tls-cert",
             ));
         }
         if postgres.is_none() && flags.postgres.shard.is_some() {

@@ -45,16 +45,23 @@ pub(crate) async fn ensure_joined(
             Code::InvalidState,
             "no key directory was given, and this messaging folder has only a personal team",
         )
-        .with_remedy(format!("give the directory's relay, as in `messaging {command} relay.example`. To connect another computer to the team, run `messaging device add`."))),
+        .with_remedy(format!(
+            "give the directory's relay, as in `messaging {command} relay.example`. To connect \
+             another computer to the team, run `messaging device add`."
+        ))),
         (RealmKind::Roster, _) => Err(CliError::new(
             Code::InvalidState,
             "this messaging folder belongs to a team, and teams have no accounts",
         )
-        .with_remedy(format!("run `messaging {command}` with another folder (--home). To connect another computer to the team, run `messaging device add`."))),
+        .with_remedy(format!(
+            "run `messaging {command}` with another folder (--home). To connect another computer \
+             to the team, run `messaging device add`."
+        ))),
         (RealmKind::None, None) => Err(CliError::usage(
             "no key directory was given, and this messaging folder has not joined one",
             format!(
-                "give the directory's relay, as in `messaging {command} relay.example`; for a team, run `messaging team join`."
+                "give the directory's relay, as in `messaging {command} relay.example`; for a \
+                 team, run `messaging team join`."
             ),
         )),
         (RealmKind::None, Some(url)) => join(context, link, url).await,
@@ -71,8 +78,9 @@ async fn join(
         link.call_with_progress::<call::DirectoryFind>("reading the directory", &find_params).await;
     let discovered_realm = found.map_err(suggest_address_check)?;
     context.print_required_facts(|_| describe_directory(&discovered_realm));
-    let confirm_prompt = "This messaging folder will join that directory and cannot switch later. Compare the key's fingerprint with the one from \
-     the directory's operator.";
+    let confirm_prompt = "This messaging folder will join that directory and cannot switch later. \
+                          Compare the key's fingerprint with the one from the directory's \
+                          operator.";
     if !context.confirm(confirm_prompt).await? {
         return Ok(false);
     }
@@ -109,8 +117,10 @@ pub(crate) async fn rejoin(
     found: &Directory,
 ) -> Result<bool, CliError> {
     context.print_required_facts(|_| describe_directory(found));
-    let confirm_prompt = "This is not the directory that this messaging folder joined, and an attack would look the same. Compare the fingerprint \
-     with the one from its operator. Your history moves to an archive, and this device gets new keys.";
+    let confirm_prompt = "This is not the directory that this messaging folder joined, and an \
+                          attack would look the same. Compare the fingerprint with the one from \
+                          its operator. Your history moves to an archive, and this device gets \
+                          new keys.";
     if !context.confirm(confirm_prompt).await? {
         return Ok(false);
     }

@@ -27,10 +27,11 @@ use crate::team::relay;
 
 const FOLDER: &str = "login";
 
-const PLAN: &str = "Once this device is in your account, your personal team is archived with its keys and messages, \
-and your agents move to the directory.";
+const PLAN: &str = "Once this device is in your account, your personal team is archived with its \
+                    keys and messages, and your agents move to the directory.";
 
-const UNFINISHED: &str = "Your personal team stays in use. After the approval, `messaging login status` switches to the directory.";
+const UNFINISHED: &str = "Your personal team stays in use. After the approval, `messaging login \
+                          status` switches to the directory.";
 
 const APPROVED: &str =
     "This device is already in your account. `messaging login status` switches to the directory.";
@@ -134,7 +135,8 @@ async fn clear_staging(context: &CliContext, staging: &CliContext) -> Result<(),
 
     let archive = move_to_archive(&home, &folder).map_err(move_error)?;
     context.print_note(&format!(
-        "An unfinished sign-in is archived in {}. If it was approved, `messaging device list` shows a device that you can remove.",
+        "An unfinished sign-in is archived in {}. If it was approved, `messaging device list` \
+         shows a device that you can remove.",
         display_path(&archive)
     ));
     Ok(())

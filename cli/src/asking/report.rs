@@ -151,15 +151,19 @@ pub(super) async fn build_outcome_report(
                 }
                 (_, Some(Code::Refused)) if is_share(&posted.link, &posted.result.to).await => {
                     note = Some(
-                        "Next: ask its owner to list you with `messaging share --with`, or to check `messaging status` if they have.".to_owned(),
+                        "Next: ask its owner to list you with `messaging share --with`, or to \
+                         check `messaging status` if they have."
+                            .to_owned(),
                     );
                     format!(
-                        "ended: {recipient} refused the question: a share answers only the people whom it lists, and whom its owner has not limited\n"
+                        "ended: {recipient} refused the question: a share answers only the people \
+                         whom it lists, and whom its owner has not limited\n"
                     )
                 }
                 (_, Some(Code::UnknownSession)) if context.prints_for_person() => {
                     format!(
-                        "ended: the question did not reach {recipient}, because that device has no such agent\n"
+                        "ended: the question did not reach {recipient}, because that device has \
+                         no such agent\n"
                     )
                 }
                 (_, Some(code)) => {

@@ -74,9 +74,10 @@ impl ApiArgs {
 /// registered on the same connection, which this one-call command never has.
 fn with_next_step(fault: CliError, method: &str) -> CliError {
     match (fault.code, Method::parse(method)) {
-        (Code::InvalidRequest, None) => {
-            fault.with_remedy("find the method name in docs/reference/methods.md, or with Tab completion (`messaging completions`).")
-        }
+        (Code::InvalidRequest, None) => fault.with_remedy(
+            "find the method name in docs/reference/methods.md, or with Tab completion \
+             (`messaging completions`).",
+        ),
         (Code::NotFound, Some(known)) if known.row().key == KeyScope::Key => fault.with_remedy(
             "use `messaging inbox`, `read`, `send` or `task`, which register a session first.",
         ),
@@ -90,7 +91,8 @@ fn parse_json_object(text: &[u8]) -> Result<Value, CliError> {
         Ok(value) if value.is_object() => Ok(value),
         _ => Err(CliError::usage(
             "the parameters are not a JSON object",
-            "use an object without duplicate keys or numbers of 2^53 or more, as in '{\"limit\":10}'.",
+            "use an object without duplicate keys or numbers of 2^53 or more, as in \
+             '{\"limit\":10}'.",
         )),
     }
 }

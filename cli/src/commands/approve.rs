@@ -74,7 +74,8 @@ impl ApproveArgs {
         let approve_result = approved.map_err(|fault| {
             fault.with_remedy_for_code(
                 Code::InvalidRequest,
-                "check the new device's screen again; if it shows different digits, do not approve it.",
+                "check the new device's screen again; if it shows different digits, do not \
+                 approve it.",
             )
         })?;
         if history::may_offer(context) {
@@ -98,7 +99,8 @@ async fn read_input_line(question: &str) -> Result<String, CliError> {
     prompt::read_piped_line(TICKET_CHARS).await.ok_or_else(|| {
         CliError::usage(
             "there is no terminal to prompt on, and standard input has ended; nothing was done",
-            "run the command in a terminal, or give the link and the digits on standard input, one per line.",
+            "run the command in a terminal, or give the link and the digits on standard input, \
+             one per line.",
         )
     })
 }
@@ -108,7 +110,8 @@ fn describe_link_request(ask: &ApproveAsk, is_taken: bool) -> KeyValueList {
     let mut facts = KeyValueList::default();
     facts.add("New device", format!("{} ({})", ask.label, device_kind_name(ask.kind)));
     if is_taken {
-        let duplicate_label_warning = "another of your devices has this label; to change it, run `messaging link --label NAME` on the new device";
+        let duplicate_label_warning = "another of your devices has this label; to change it, run \
+                                       `messaging link --label NAME` on the new device";
         facts.add_styled("Label", duplicate_label_warning, TextStyle::Warn);
     }
     facts.add("Digits", ask.sas.as_str());

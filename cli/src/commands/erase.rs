@@ -50,7 +50,10 @@ impl EraseArgs {
                 CliOutput::of(&login_state, "erased your account\n")
             }
         };
-        Ok(report.with_note("You can still read the messages on this device with `messaging chat` and `messaging export`."))
+        Ok(report.with_note(
+            "You can still read the messages on this device with `messaging chat` and `messaging \
+             export`.",
+        ))
     }
 }
 
@@ -59,7 +62,8 @@ async fn confirm_twice(context: &CliContext, preview: &ErasePreview) -> Result<b
     if !prompt::can_ask() {
         return Err(CliError::usage(
             "confirmation is required, but there is no terminal to prompt on; nothing was done",
-            "run the command again with --yes-erase-my-account if you are sure; --yes is not enough.",
+            "run the command again with --yes-erase-my-account if you are sure; --yes is not \
+             enough.",
         ));
     }
     context.print_required_facts(|_| describe_erase_preview(preview));

@@ -127,7 +127,10 @@ async fn plan_hosting(
     let link = context.connect().await?;
     if link.is_in_directory().await {
         return Err(CliError::new(Code::InvalidState, "a key directory needs no invitations")
-            .with_remedy("ask your colleague to run `messaging login`, then run `messaging contact request EMAIL`."));
+            .with_remedy(
+                "ask your colleague to run `messaging login`, then run `messaging contact request \
+                 EMAIL`.",
+            ));
     }
 
     let hosted_relay = HostedRelayConfig::read(&context.home()?).map(|hosting| hosting.relay);

@@ -51,8 +51,8 @@ pub(crate) struct LinkArgs {
 }
 
 /// The instructions for the approving device.
-const NEXT: &str = "Next: run `messaging approve` on a signed-in device and give it the link. Check that it shows the same digits \
- and fingerprint.";
+const NEXT: &str = "Next: run `messaging approve` on a signed-in device and give it the link. \
+                    Check that it shows the same digits and fingerprint.";
 
 /// The interval for polling the daemon's binding state. The daemon polls the directory once a
 /// second.
@@ -76,7 +76,8 @@ impl LinkArgs {
         let link_result = link.call::<call::DeviceLink>(&params).await.map_err(|fault| {
             fault.with_remedy_for_code(
                 Code::InvalidState,
-                "check `messaging device status`: only a device without an account can be linked. `messaging login status` finishes an approved link.",
+                "check `messaging device status`: only a device without an account can be linked. \
+                 `messaging login status` finishes an approved link.",
             )
         })?;
         if self.no_wait {

@@ -12,8 +12,9 @@ use crate::prompt::plan;
 use crate::render::CliOutput;
 use crate::tailscale::{TailscaleCli, TailscaleRoute};
 
-const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this computer and on your phone, sign both in to \
-    one account, and run this again. For another tunnel, see `messaging web start --help`.";
+const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this computer and on \
+                      your phone, sign both in to one account, and run this again. For another \
+                      tunnel, see `messaging web start --help`.";
 
 /// Set up your phone to answer and steer your agents
 ///
@@ -42,8 +43,8 @@ impl PhoneArgs {
 
         let pairing = phone_page::pair(context, &home).await?;
         Ok(pairing.with_note(
-            "Next: turn on Tailscale on the phone, and scan the code. On an iPhone, add the page to the Home Screen first, \
-             and type the code there.",
+            "Next: turn on Tailscale on the phone, and scan the code. On an iPhone, add the page \
+             to the Home Screen first, and type the code there.",
         ))
     }
 

@@ -76,6 +76,7 @@ fn with_next_steps(fault: CliError) -> CliError {
         )
         .with_remedy_for_code(
             Code::DeviceLimit,
-            "on another device, run `messaging device remove DEVICE` for a device that you no longer use.",
+            "on another device, run `messaging device remove DEVICE` for a device that you no \
+             longer use.",
         )
 }

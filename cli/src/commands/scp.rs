@@ -130,7 +130,8 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
             format!("Every send is refused because {}.\n", one_line(error, 4_096))
         });
         format!(
-            "{} (subset) at {}, pid {}\n{warning}\nServed: {}\n\nNot served: {}\n\nDifferences:\n- {}\n",
+            "{} (subset) at {}, pid {}\n{warning}\nServed: {}\n\nNot served: \
+             {}\n\nDifferences:\n- {}\n",
             text("protocol"),
             text("socket"),
             server["pid"],
@@ -143,7 +144,9 @@ pub(super) fn status(context: &CliContext) -> Result<CliOutput, CliError> {
     Ok(CliOutput::new(
         json!({"servers": servers}),
         text.unwrap_or_else(|| {
-            "No SCP server is running. Start one with `messaging scp serve`, which says why if it cannot start.\n".to_owned()
+            "No SCP server is running. Start one with `messaging scp serve`, which says why if it \
+             cannot start.\n"
+                .to_owned()
         }),
     ))
 }

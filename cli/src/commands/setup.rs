@@ -208,17 +208,27 @@ impl SetupArgs {
         let report = self.report_changes(&plan, true, text);
         Ok(report.with_note(match self.harness.row() {
             _ if plan.hooks_off => {
-                format!("Hooks are disabled in its config.toml; that setting was not changed.\nNext: restart {title}.")
+                format!(
+                    "Hooks are disabled in its config.toml; that setting was not changed.\nNext: \
+                     restart {title}."
+                )
             }
             row if row.hooks.needs_trust && !self.remove && !self.no_hooks => {
                 format!("Next: restart {title}, and trust the hooks when it asks.")
             }
-            row if row.wake == Some(WakeMethod::Background) && self.wake && self.project.is_some() => {
-                format!("{title} ignores a project's policies, so it asks before it starts the command that waits for \
-                 mail.\nNext: restart {title}.")
+            row if row.wake == Some(WakeMethod::Background)
+                && self.wake
+                && self.project.is_some() =>
+            {
+                format!(
+                    "{title} ignores a project's policies, so it asks before it starts the \
+                     command that waits for mail.\nNext: restart {title}."
+                )
             }
             row => match row.hooks.wake_step {
-                Some(step) if self.wake => format!("Next: restart {title}. To let messages wake it, {step}"),
+                Some(step) if self.wake => {
+                    format!("Next: restart {title}. To let messages wake it, {step}")
+                }
                 _ => format!("Next: restart {title}."),
             },
         }))

@@ -184,7 +184,10 @@ impl SpawnArgs {
             {
                 let why = harnesses::explain_missing_hooks(context, preset.harness(), &request.cwd);
                 why.map(|why| {
-                    format!("Warning: this worker cannot be steered or ask for approval, because {why}\n")
+                    format!(
+                        "Warning: this worker cannot be steered or ask for approval, because \
+                         {why}\n"
+                    )
                 })
             }
             _ => None,

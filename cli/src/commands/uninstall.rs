@@ -134,7 +134,11 @@ impl UninstallArgs {
         if should_purge
             && ConfigFile::read(&home).is_ok_and(|file| matches!(file.get(&["relay"]), Ok(Some(_))))
         {
-            steps.push("This device stays in its team's roster, unless you run `messaging team leave` first.".to_owned());
+            steps.push(
+                "This device stays in its team's roster, unless you run `messaging team leave` \
+                 first."
+                    .to_owned(),
+            );
         }
         if steps.is_empty() {
             return Ok(CliOutput::new(

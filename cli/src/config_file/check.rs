@@ -54,7 +54,8 @@ pub(crate) fn check_file(path: &std::path::Path) -> Result<ConfigCheckOutcome, C
         let (message, next) = match error {
             ConfigFileError::NotJson(line, column) => (
                 format!("the file is not JSON: line {line}, column {column}"),
-                "fix the syntax (JSON has no comments or trailing commas), then run `messaging config check`.",
+                "fix the syntax (JSON has no comments or trailing commas), then run `messaging \
+                 config check`.",
             ),
             ConfigFileError::Duplicate(key) => (
                 format!("the file has the key \"{}\" twice", one_line(&key, 100)),

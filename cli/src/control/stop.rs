@@ -76,10 +76,12 @@ fn unresponsive_error(locked: Option<u32>) -> CliError {
     let fault = CliError::from(ClientError::Mismatch(Mismatch::NotAHello));
     match locked.filter(|pid| is_alive(*pid)).map(inspect_and_kill_commands) {
         Some([inspect, kill]) => fault.with_remedy(format!(
-            "inspect the process with `{inspect}`; if it is the daemon, run `{kill}`, then `messaging \
-             daemon start`."
+            "inspect the process with `{inspect}`; if it is the daemon, run `{kill}`, then \
+             `messaging daemon start`."
         )),
-        None => fault.with_remedy("find the program that has messaging's admin.sock open, and stop it."),
+        None => {
+            fault.with_remedy("find the program that has messaging's admin.sock open, and stop it.")
+        }
     }
 }
 
@@ -99,7 +101,8 @@ fn terminate_other_release(run: &Path, pid: u32) -> Result<(), CliError> {
         return Err(CliError::new(
             Code::DaemonMismatch,
             format!(
-                "the daemon is another version, and its lock file does not contain its process id {pid}"
+                "the daemon is another version, and its lock file does not contain its process id \
+                 {pid}"
             ),
         )
         .with_remedy("stop that process yourself, after making sure that it is the daemon."));

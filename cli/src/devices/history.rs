@@ -18,8 +18,9 @@ use crate::render::CliOutput;
 
 pub(crate) fn link_sentence(label: &Label, device: &MachineId) -> String {
     format!(
-        "Exchange all your chats with {label}, which has the fingerprint {}. It keeps them as long as its own settings say, \
-         and passes them on to the devices linked to it. `messaging identity show` on {label} must show the same fingerprint.",
+        "Exchange all your chats with {label}, which has the fingerprint {}. It keeps them as \
+         long as its own settings say, and passes them on to the devices linked to it. `messaging \
+         identity show` on {label} must show the same fingerprint.",
         fingerprint(device)
     )
 }
@@ -34,7 +35,10 @@ pub(crate) async fn add(
     let own_label = status.identity.as_ref().map_or("DEVICE", |identity| identity.label.as_str());
 
     let report = CliOutput::of(&links, format!("linked {label} ({})\n", fingerprint(&device)));
-    Ok(report.with_note(format!("Copying starts once {label} has linked this device too: `messaging device history add {own_label}` there.")))
+    Ok(report.with_note(format!(
+        "Copying starts once {label} has linked this device too: `messaging device history add \
+         {own_label}` there."
+    )))
 }
 
 /// Lists the person's other devices. An older daemon can link none.
@@ -62,7 +66,8 @@ pub(crate) async fn offer_links(
         let note = match may_offer(context) && prompt::confirm(&question).await.unwrap_or(false) {
             true => match add(link, &label, device).await {
                 Ok(_) => format!(
-                    "Linked {label}. Copying starts when both devices have said yes; see `messaging device history list`."
+                    "Linked {label}. Copying starts when both devices have said yes; see \
+                     `messaging device history list`."
                 ),
                 Err(fault) => format!("Warning: {label} was not linked: {}", fault.message),
             },

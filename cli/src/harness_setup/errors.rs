@@ -46,14 +46,16 @@ pub(crate) fn describe(error: SetupError) -> (String, &'static str) {
                     "rename the file, then run this again.",
                 ),
                 SettingsEditError::Widens => (
-                    "cannot hide messaging's folder without changing what your Codex sandbox allows"
+                    "cannot hide messaging's folder without changing what your Codex sandbox \
+                     allows"
                         .to_owned(),
-                    "if you have no sandbox settings, add --project. Otherwise select a permission profile with \
-                     default_permissions in your own config.toml first.",
+                    "if you have no sandbox settings, add --project. Otherwise select a \
+                     permission profile with default_permissions in your own config.toml first.",
                 ),
                 SettingsEditError::ByHand(key) => (
                     format!("has a permission profile in which setup cannot write {key}"),
-                    "add the path of messaging's folder to that table with the value \"deny\", and omit --hide-home.",
+                    "add the path of messaging's folder to that table with the value \"deny\", \
+                     and omit --hide-home.",
                 ),
                 SettingsEditError::Unfaithful => (
                     "cannot be edited without changing other content".to_owned(),

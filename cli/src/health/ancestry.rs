@@ -10,8 +10,8 @@ pub(super) fn check(caller: &ProcessCallerKind) -> Option<DoctorCheck> {
     matches!(caller, ProcessCallerKind::Unknown).then(|| {
         DoctorCheck::warn(
             "ancestry",
-            "the process table cannot be read: hooks deliver nothing, and the person's commands need --yes and \
-             MESSAGING_AS_PERSON=1",
+            "the process table cannot be read: hooks deliver nothing, and the person's commands \
+             need --yes and MESSAGING_AS_PERSON=1",
             "mount /proc, or run outside the sandbox that hides other processes.",
         )
         .with_code("ancestry_unreadable")

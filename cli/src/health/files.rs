@@ -78,7 +78,8 @@ fn check_private_folder(id: &'static str, path: &Path, found: FileStatus) -> Doc
         let remedy = format!("run {}.", make_private_command("go-w", path));
         DoctorCheck::fail(id, "writable by other users", remedy).with_code("not_private")
     } else if !access::is_protected(path) {
-        let next = "run `messaging daemon start`, which sets one; messaging's folder must be on an NTFS disk.";
+        let next = "run `messaging daemon start`, which sets one; messaging's folder must be on \
+                    an NTFS disk.";
         DoctorCheck::warn(id, "has no private access list", next).with_code("not_private")
     } else if !HAS_MODES {
         DoctorCheck::ok(id, "private")
@@ -133,7 +134,8 @@ pub(super) fn check_lock_file(run: &Path, daemon: Option<u32>) -> DoctorCheck {
             format!("held by process {locked}, which is running but not responding"),
             match process::inspect_and_kill_commands(locked) {
                 [inspect, _] if HAS_MODES => format!(
-                    "inspect it with `{inspect}`; resume a suspended process with `kill -CONT {locked}`."
+                    "inspect it with `{inspect}`; resume a suspended process with `kill -CONT \
+                     {locked}`."
                 ),
                 [inspect, kill] => {
                     format!("inspect it with `{inspect}`; if it is the daemon, run `{kill}`.")
@@ -157,7 +159,8 @@ pub(super) fn check_disk(home: &Path) -> DoctorCheck {
         return DoctorCheck::ok(id, "not checked: messaging's folder does not exist yet");
     };
     if files::is_on_read_only_disk(home) {
-        let remedy = "make the disk writable; a running daemon resumes automatically, otherwise run `messaging daemon start`.";
+        let remedy = "make the disk writable; a running daemon resumes automatically, otherwise \
+                      run `messaging daemon start`.";
         return DoctorCheck::fail(id, "the disk with messaging's folder is read-only", remedy)
             .with_code("disk_read_only");
     }
@@ -231,7 +234,8 @@ pub(super) fn check_push_failures(home: &Path) -> Option<DoctorCheck> {
         });
     let names = failures.into_iter().collect::<Vec<_>>().join(", ");
 
-    let remedy = "check this computer's clock and network, then turn notifications on again in the page's Settings.";
+    let remedy = "check this computer's clock and network, then turn notifications on again in \
+                  the page's Settings.";
     (!names.is_empty())
         .then(|| DoctorCheck::warn("web_push", format!("the last push failed for {names}"), remedy))
 }
@@ -290,7 +294,8 @@ pub(super) fn check_store(home: &Path, in_use: bool) -> DoctorCheck {
         Err(StoreOpenError::Refused(refusal)) => DoctorCheck::fail(
             id,
             refusal.to_string(),
-            "use the version that created the database, or move it aside and set up this device again.",
+            "use the version that created the database, or move it aside and set up this device \
+             again.",
         )
         .with_code("store_refused"),
         Err(StoreOpenError::Failed(error)) => DoctorCheck::warn(

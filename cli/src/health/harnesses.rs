@@ -90,8 +90,10 @@ pub(super) async fn check_all_harnesses(
             && harness == Harness::Codex
             && codex::has_live_web_search(&places, &current_dir)
         {
-            let message = "web search is live and runs no hook, so a guarded turn can send what it has read to any site";
-            let remedy = "set web_search = \"disabled\" in Codex's config.toml, if people without your trust ask this agent.";
+            let message = "web search is live and runs no hook, so a guarded turn can send what \
+                           it has read to any site";
+            let remedy = "set web_search = \"disabled\" in Codex's config.toml, if people without \
+                          your trust ask this agent.";
             checks.push(
                 DoctorCheck::warn(harness.name(), message, remedy).with_code("web_search_live"),
             );
@@ -137,7 +139,8 @@ fn check_outdated_servers(context: &CliContext) -> Vec<DoctorCheck> {
     let warning_for_session = |session: SessionFileRecord| {
         let harness = Harness::parse(session.agent.as_str())?;
         let message = format!(
-            "the agent {} still runs an MCP server of another version (process {}), which cannot guard a teammate's request",
+            "the agent {} still runs an MCP server of another version (process {}), which cannot \
+             guard a teammate's request",
             session.name, session.server.pid
         );
         let remedy =
@@ -285,7 +288,8 @@ impl HarnessCheckTarget<'_> {
             && !has_editor_extension(self.harness, places)
         {
             let next = format!(
-                "install {title}, unless an editor or an app runs it. If you no longer use it, run `{} --remove`.",
+                "install {title}, unless an editor or an app runs it. If you no longer use it, \
+                 run `{} --remove`.",
                 self.setup_command()
             );
             checks.push(self.warn("harness_missing", &format!("`{program}` is not on PATH"), next));
@@ -339,10 +343,12 @@ impl HarnessCheckTarget<'_> {
             }
         }
         if installed.fails_open {
-            let message = "the hooks are from an older version: if one is killed or times out, a guarded turn's call runs unchecked";
+            let message = "the hooks are from an older version: if one is killed or times out, a \
+                           guarded turn's call runs unchecked";
             let last_step = if self.harness.row().hooks.needs_trust {
                 format!(
-                    "Then start `{program}` in a terminal, and trust the changed hook when it asks. Until you do, {title} skips it."
+                    "Then start `{program}` in a terminal, and trust the changed hook when it \
+                     asks. Until you do, {title} skips it."
                 )
             } else {
                 format!("Then restart {title}.")
@@ -412,7 +418,8 @@ impl HarnessCheckTarget<'_> {
             HooksDisabledReason::Managed(setting, path) => self.warn(
                 "managed_settings",
                 &format!("{setting} in {} overrides our setup", display_path(&path)),
-                "ask your administrator to allow the hooks, MCP server and permission rules of messaging.",
+                "ask your administrator to allow the hooks, MCP server and permission rules of \
+                 messaging.",
             ),
             HooksDisabledReason::Syntax(line, path) => self.warn(
                 "settings_invalid",
@@ -429,7 +436,10 @@ impl HarnessCheckTarget<'_> {
             ),
             HooksDisabledReason::Folder(folder) => self.warn(
                 "folder_untrusted",
-                &format!("{title} runs no hooks in {}, which it does not trust", display_path(&folder)),
+                &format!(
+                    "{title} runs no hooks in {}, which it does not trust",
+                    display_path(&folder)
+                ),
                 format!("start {title} in that folder and trust it."),
             ),
         }
@@ -469,10 +479,9 @@ fn check_wake_processes(
 ) -> Vec<DoctorCheck> {
     let remedy = match (harness.row().wake, harness.row().hooks.wake_step) {
         (_, Some(step)) => step.to_owned(),
-        (Some(WakeMethod::Background), _) => {
-            "send the agent a prompt: only its model can start the command that waits for mail."
-                .to_owned()
-        }
+        (Some(WakeMethod::Background), _) => "send the agent a prompt: only its model can start \
+                                              the command that waits for mail."
+            .to_owned(),
         _ => format!(
             "send the agent a prompt. If it started before the setup, restart {}.",
             harness.title()

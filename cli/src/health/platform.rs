@@ -81,14 +81,28 @@ pub(super) async fn run_platform_checks(
         Some(_) => {}
         None if read_error.is_some() => {}
         None if is_cut_off && HostedRelayConfig::stopped(home, relay).is_some() => checks.push(
-            DoctorCheck::fail("host", "this computer has stopped hosting the relay", "run `messaging team host`.")
-                .with_code("host_stopped"),
+            DoctorCheck::fail(
+                "host",
+                "this computer has stopped hosting the relay",
+                "run `messaging team host`.",
+            )
+            .with_code("host_stopped"),
         ),
-        None if is_cut_off && !has_relay_answered && read_setting(&["relayKey"]).is_some() && read_setting(&["relayRoute"]).is_none() => checks.push(DoctorCheck::warn(
-            "host",
-            "if the relay gives no answer, its computer may be asleep, or its address may have changed",
-            format!("ask its host to run `messaging doctor`. Your messages wait in the outbox. If this is the host, restored from a backup, {HOST_AGAIN}"),
-        )),
+        None if is_cut_off
+            && !has_relay_answered
+            && read_setting(&["relayKey"]).is_some()
+            && read_setting(&["relayRoute"]).is_none() =>
+        {
+            checks.push(DoctorCheck::warn(
+                "host",
+                "if the relay gives no answer, its computer may be asleep, or its address may \
+                 have changed",
+                format!(
+                    "ask its host to run `messaging doctor`. Your messages wait in the outbox. If \
+                     this is the host, restored from a backup, {HOST_AGAIN}"
+                ),
+            ))
+        }
         None => {}
     }
 
@@ -198,12 +212,15 @@ fn relay_not_running(id: &'static str, home: &Path) -> DoctorCheck {
 }
 
 /// The remedy for a home on a shared file system.
-pub(crate) const LOCAL_HOME: &str = "keep messaging's folder on a local disk, for example with `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your shell's profile.";
+pub(crate) const LOCAL_HOME: &str = "keep messaging's folder on a local disk, for example with \
+                                     `export MESSAGING_HOME=/var/tmp/$USER-messaging` in your \
+                                     shell's profile.";
 
 /// Describes the risk of a home on a network or FUSE file system.
 pub(crate) fn shared_home_warning(home: &std::path::Path) -> Option<String> {
     let kind = messaging_runtime::files::shared_kind(home)?;
     Some(format!(
-        "messaging's folder is on a shared file system ({kind}), where only one computer can use it and its database may be damaged"
+        "messaging's folder is on a shared file system ({kind}), where only one computer can use \
+         it and its database may be damaged"
     ))
 }

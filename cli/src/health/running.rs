@@ -128,7 +128,8 @@ fn check_identity(overview: &StatusCommandData, binding: Binding) -> DoctorCheck
         (None, _) => DoctorCheck::warn(
             "identity",
             "this device has not joined a team or a key directory",
-            "run `messaging init`, `messaging join -` with an invitation, or `messaging login <directory>`.",
+            "run `messaging init`, `messaging join -` with an invitation, or `messaging login \
+             <directory>`.",
         ),
     }
 }
@@ -154,7 +155,8 @@ fn check_account(overview: &StatusCommandData, binding: Binding) -> DoctorCheck 
         }
         (_, Binding::AttestDue) => DoctorCheck::warn(
             id,
-            "this device must sign in again: its last sign-in is 30 days old, or near the directory's limit",
+            "this device must sign in again: its last sign-in is 30 days old, or near the \
+             directory's limit",
             "run `messaging login`.",
         )
         .with_code("attest_due"),
@@ -203,8 +205,9 @@ fn check_directory(
 }
 
 const TWO_HISTORIES: &str = "the directory showed two different histories";
-const AFTER_TWO_HISTORIES: &str = "contact the directory's operator, and confirm new devices with their owners through another channel; the alarm \
- clears only in a new messaging folder.";
+const AFTER_TWO_HISTORIES: &str = "contact the directory's operator, and confirm new devices with \
+                                   their owners through another channel; the alarm clears only in \
+                                   a new messaging folder.";
 
 fn keys_are_missing(overview: &StatusCommandData) -> bool {
     overview.status.alarm == Some(DaemonAlarm::KeysMissing)
@@ -233,19 +236,22 @@ fn alarm_remedy(overview: &StatusCommandData) -> &'static str {
 const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static str {
     match alarm {
         Some(DaemonAlarm::KeysMissing) if in_directory => {
-            "run `messaging replace`; or restore identity.json from a backup, then run `messaging daemon restart`."
+            "run `messaging replace`; or restore identity.json from a backup, then run `messaging \
+             daemon restart`."
         }
         Some(DaemonAlarm::Restored) if in_directory => {
             "run `messaging replace`, which gives this device new keys."
         }
         None if in_directory => AFTER_TWO_HISTORIES,
         Some(DaemonAlarm::KeysMissing) => {
-            "restore identity.json from a backup, then run `messaging daemon restart`; without a backup, ask an \
-             admin to run `messaging team remove PERSON@DEVICE` for this device, move messaging's folder aside and join again."
+            "restore identity.json from a backup, then run `messaging daemon restart`; without a \
+             backup, ask an admin to run `messaging team remove PERSON@DEVICE` for this device, \
+             move messaging's folder aside and join again."
         }
         Some(DaemonAlarm::Restored) => TeamRepair::ConfirmRestore.remedy(),
         None => {
-            "compare `messaging team list` with your teammates before you continue. A device with the wrong history must be removed and invited again."
+            "compare `messaging team list` with your teammates before you continue. A device with \
+             the wrong history must be removed and invited again."
         }
     }
 }
@@ -405,7 +411,10 @@ fn check_postponed_rotation(awaited: &[String]) -> DoctorCheck {
         "postponed for up to a week, because this computer was away, and has not seen {} since",
         awaited.join(", ")
     );
-    let remedy = "nothing, if they are only switched off; but if you have restored this computer, do not invite or remove anybody yet. If one of them is on, have its owner run `messaging doctor`. If the team has a new host, run `messaging team host --stop`, and then the `messaging team relay` line that its owner sent.";
+    let remedy = "nothing, if they are only switched off; but if you have restored this computer, \
+                  do not invite or remove anybody yet. If one of them is on, have its owner run \
+                  `messaging doctor`. If the team has a new host, run `messaging team host \
+                  --stop`, and then the `messaging team relay` line that its owner sent.";
     DoctorCheck::warn(id, message, remedy).with_code("rotation_postponed")
 }
 

@@ -10,8 +10,9 @@ use serde::Deserialize;
 use crate::context::CliContext;
 use crate::harness_setup::user_settings_dirs;
 
-pub(crate) const PLAIN_TEXT: &str = "Your default keyring has no password, so it stores keys as plain text, which Codex and other \
-    programs can read. Give it a password, for example in Passwords and Keys.";
+pub(crate) const PLAIN_TEXT: &str = "Your default keyring has no password, so it stores keys as \
+                                     plain text, which Codex and other programs can read. Give it \
+                                     a password, for example in Passwords and Keys.";
 
 /// The member of `identity.json` that only a pointer to a keychain has.
 #[derive(Deserialize)]
@@ -31,8 +32,14 @@ pub(crate) fn keyring_advice(context: &CliContext) -> Option<&'static str> {
         return Some(PLAIN_TEXT);
     }
     let is_exposed = !is_in_keyring(context)? && !codex_setup.hides_home;
-    (is_exposed && matches!(DefaultCollection::find(), DefaultCollection::Locked | DefaultCollection::Unlocked)).then_some(
-        "Codex can read this device's keys. To move them to your keyring, stop the daemon and run `messaging identity migrate --to keychain`.",
+    (is_exposed
+        && matches!(
+            DefaultCollection::find(),
+            DefaultCollection::Locked | DefaultCollection::Unlocked
+        ))
+    .then_some(
+        "Codex can read this device's keys. To move them to your keyring, stop the daemon and run \
+         `messaging identity migrate --to keychain`.",
     )
 }
 

@@ -44,9 +44,11 @@ pub(super) async fn suggest_agents(
     }
     if fault.reason() == Some(Reason::WorkerEnded) {
         let name = &to.session;
-        return CliError { message: format!("worker {name} has ended").into(), ..fault }.with_remedy(
-            format!("continue its conversation with `messaging spawn --resume {name} PROMPT`. If it was a plain command, start a new worker."),
-        );
+        return CliError { message: format!("worker {name} has ended").into(), ..fault }
+            .with_remedy(format!(
+                "continue its conversation with `messaging spawn --resume {name} PROMPT`. If it \
+                 was a plain command, start a new worker."
+            ));
     }
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
     let entries = known.map(|known| known.entries).unwrap_or_default();
@@ -72,7 +74,8 @@ pub(super) async fn suggest_agents(
         closest_match(to.session.as_str(), their_agents().map(|entry| entry.agent.as_str()));
     CliError { message: message.into(), ..fault }
         .with_remedy(
-            "if the agent has just started, try again in a moment, after any question in its window is answered; see `messaging contact list`.",
+            "if the agent has just started, try again in a moment, after any question in its \
+             window is answered; see `messaging contact list`.",
         )
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
 }

@@ -48,7 +48,10 @@ pub(crate) async fn describe_refused(
     let names = link.fetch_display_names(&people).await;
     let sentences = obstacles.iter().map(|(person, reason, verb, flags)| {
         let name = names.typeable_name(person);
-        format!("{name} cannot ask {share}, because {reason}. To change that, run `messaging grant {verb} {name}{flags}`.")
+        format!(
+            "{name} cannot ask {share}, because {reason}. To change that, run `messaging grant \
+             {verb} {name}{flags}`."
+        )
     });
     Ok(sentences.collect())
 }

@@ -20,7 +20,8 @@ pub(crate) async fn confirm_change(
     }
 
     context.print_to_stderr(&format!(
-        "This computer was away, and has not seen {} since. If it was restored from a backup, a change now can split the team.\n",
+        "This computer was away, and has not seen {} since. If it was restored from a backup, a \
+         change now can split the team.\n",
         awaited.join(", ")
     ));
     if history::may_offer(context) {

@@ -52,7 +52,8 @@ pub(crate) async fn host_relay(
     let mut report = hosting_plan.apply(context, link).await?;
     if is_takeover {
         report = report.with_note(
-            "Next: send that line to the members. You can invite people again once every device has run it or been removed.",
+            "Next: send that line to the members. You can invite people again once every device \
+             has run it or been removed.",
         );
     }
     if let Err(fault) = probe::await_rendezvous(context).await {
@@ -191,7 +192,11 @@ impl HostingPlan {
             steps.push(format!("{warning}. For people elsewhere, use {}.", reach::ADD_ROUTE));
         }
 
-        steps.push("While this computer sleeps or is off, no message moves between devices; it waits in the senders' outboxes.".to_owned());
+        steps.push(
+            "While this computer sleeps or is off, no message moves between devices; it waits in \
+             the senders' outboxes."
+                .to_owned(),
+        );
         steps.push(format!(
             "The relay may use {} of disk for files, and {} for mail.",
             size_text(FILE_BYTES),
@@ -292,7 +297,10 @@ fn own_route(home: &Path, rendezvous: Option<Rendezvous>) -> Result<Option<Relay
     files::create_private_folders(folder).with_path("create", folder)?;
 
     endpoint.route(rendezvous).with_path("use", &endpoint.key).map(Some).map_err(|error| {
-        CliError::from(error).with_remedy("restore that file from a backup, or delete it and run this again, which gives the members a new route.")
+        CliError::from(error).with_remedy(
+            "restore that file from a backup, or delete it and run this again, which gives the \
+             members a new route.",
+        )
     })
 }
 
@@ -362,8 +370,14 @@ async fn require_host(link: &DaemonLink<'_>, home: &Path) -> Result<Member, CliE
             || hosted_relay_pin(home).is_some()
     };
     team.members.into_iter().find(|member| member.own.is_some()).filter(may_host).ok_or_else(|| {
-        CliError::new(Code::Forbidden, "only an admin's device, or the one that created the team, can host it")
-            .with_remedy("run this there, or ask an admin to run `messaging team role PERSON@LABEL admin` for this device.")
+        CliError::new(
+            Code::Forbidden,
+            "only an admin's device, or the one that created the team, can host it",
+        )
+        .with_remedy(
+            "run this there, or ask an admin to run `messaging team role PERSON@LABEL admin` for \
+             this device.",
+        )
     })
 }
 

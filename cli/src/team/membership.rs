@@ -122,8 +122,15 @@ impl ParsedInviteTicket {
         let mut steps =
             vec![render::safe_line(&format!("Move this device to the ticket's relay{address}"))];
         steps.extend(self.route.iter().flat_map(|route| reach::consent_lines(&route.rendezvous)));
-        steps.push(format!("If that relay refuses this device, archive your membership, and join anew as {person}@{label}"));
-        steps.push("    Your keys, chats and unsent mail then stay in archive/ in messaging's folder. That mail is not sent.".to_owned());
+        steps.push(format!(
+            "If that relay refuses this device, archive your membership, and join anew as \
+             {person}@{label}"
+        ));
+        steps.push(
+            "    Your keys, chats and unsent mail then stay in archive/ in messaging's folder. \
+             That mail is not sent."
+                .to_owned(),
+        );
         steps
     }
 
@@ -323,8 +330,10 @@ impl InitTeamPlan {
             // Refuse rather than start over, which would separate this device's keys from their
             // team.
             HomeRealmKind::Stranded if invite.is_none() => Err(invalid_state_error(
-                "this messaging folder belongs to a team, but the device left or was removed, or its database is missing",
-                "see `messaging status`. To start again, run `messaging team leave`, which archives the team.",
+                "this messaging folder belongs to a team, but the device left or was removed, or \
+                 its database is missing",
+                "see `messaging status`. To start again, run `messaging team leave`, which \
+                 archives the team.",
             )),
             HomeRealmKind::Personal { person } | HomeRealmKind::Team { person, .. }
                 if invite.is_none()
@@ -368,7 +377,8 @@ impl InitTeamPlan {
             }
             (Some(invite), _) if self.is_rejoining => steps.extend(invite.rejoin_steps(label)),
             (None, HomeRealmKind::Nothing) => steps.push(format!(
-                "Create a personal team, in which you are {person}@{label} (--person and --label change that)"
+                "Create a personal team, in which you are {person}@{label} (--person and --label \
+                 change that)"
             )),
             _ => {}
         }
@@ -467,9 +477,11 @@ fn unplanned_archive_error() -> CliError {
 
 fn other_team_error(is_only_person: bool) -> CliError {
     let remedy = if is_only_person {
-        "you are its only person, so run `messaging team leave`, which archives it, and then run this again."
+        "you are its only person, so run `messaging team leave`, which archives it, and then run \
+         this again."
     } else {
-        "to switch teams, run `messaging team leave` first. To be in both, set MESSAGING_HOME to another folder in your shell, and run this again there."
+        "to switch teams, run `messaging team leave` first. To be in both, set MESSAGING_HOME to \
+         another folder in your shell, and run this again there."
     };
     invalid_state_error(
         "this messaging folder is already in another team, which has a relay",

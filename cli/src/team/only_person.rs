@@ -50,12 +50,17 @@ impl OnePersonTeam {
         if self.is_hosted_here {
             lines.push("Stop that team's relay; its open invitations no longer work".to_owned());
         } else if self.has_open_invites {
-            lines.push("That team's open invitations stay valid, unless you first run `messaging team revoke INVITE`".to_owned());
+            lines.push(
+                "That team's open invitations stay valid, unless you first run `messaging team \
+                 revoke INVITE`"
+                    .to_owned(),
+            );
         }
         if !self.other_devices.is_empty() {
             let labels: Vec<_> = self.other_devices.iter().map(Label::as_str).collect();
             lines.push(format!(
-                "Your other devices ({}) stay in the old team. To move one, run `messaging join -` there with an invitation of its own.",
+                "Your other devices ({}) stay in the old team. To move one, run `messaging join \
+                 -` there with an invitation of its own.",
                 labels.join(", ")
             ));
         }

@@ -31,8 +31,16 @@ pub(crate) fn consent_lines(rendezvous: &Rendezvous) -> Vec<String> {
         "    The host and each member learn each other's IP addresses.".to_owned(),
     ];
     if *rendezvous == Rendezvous::N0 {
-        lines.push("    n0's servers are free, are meant for development and hobby use, and promise no uptime.".to_owned());
-        lines.push("    They limit the rate of traffic, and support only the latest iroh, so keep messaging up to date.".to_owned());
+        lines.push(
+            "    n0's servers are free, are meant for development and hobby use, and promise no \
+             uptime."
+                .to_owned(),
+        );
+        lines.push(
+            "    They limit the rate of traffic, and support only the latest iroh, so keep \
+             messaging up to date."
+                .to_owned(),
+        );
         lines.push(
             "    The host can choose their own iroh-relay instead, with --rendezvous URL."
                 .to_owned(),

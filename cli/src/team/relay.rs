@@ -115,19 +115,21 @@ async fn add_relay_remedy(link: &DaemonLink<'_>, fault: CliError) -> CliError {
             let status = link.call::<call::DeviceStatus>(&Nothing {}).await;
             match status.ok().and_then(|status| status.device) {
                 Some(device) => fault.with_remedy(format!(
-                    "ask the relay's operator to add {device} to --genesis-allow, and to run this version."
+                    "ask the relay's operator to add {device} to --genesis-allow, and to run this \
+                     version."
                 )),
                 None => fault,
             }
         }
         Code::NotMember => fault.with_remedy(
-            "check the address. If the relay is a new server, run this first on the device that created the team. If another \
-             device took over as host, try again after an up-to-date member has moved. Otherwise ask for a new \
-             invitation, and run `messaging join -`.",
+            "check the address. If the relay is a new server, run this first on the device that \
+             created the team. If another device took over as host, try again after an up-to-date \
+             member has moved. Otherwise ask for a new invitation, and run `messaging join -`.",
         ),
         Code::RosterConflict => fault.with_remedy(
-            "check the address, and tell the relay's operator. If another device took over as host, ask an admin to \
-             remove this device and invite you again, and run `messaging join -`.",
+            "check the address, and tell the relay's operator. If another device took over as \
+             host, ask an admin to remove this device and invite you again, and run `messaging \
+             join -`.",
         ),
         Code::RelayUnavailable if fault.remedy == crate::remedy::for_code(fault.code) => {
             fault.with_remedy("check the address, and that a relay is running there.")

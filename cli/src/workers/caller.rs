@@ -92,9 +92,14 @@ impl<'a> WorkerApiClient<'a> {
         context: &'a CliContext,
         mailbox: &SessionName,
     ) -> Result<Self, CliError> {
-        let link = context.connect_for(POLL).await.map_err(|fault| match fault.source.as_deref() == Some(&ClientError::DENIED) {
-            true => fault.with_remedy("inside a sandbox, use the tools that `messaging setup HARNESS --add --workers` adds."),
-            false => fault,
+        let link = context.connect_for(POLL).await.map_err(|fault| {
+            match fault.source.as_deref() == Some(&ClientError::DENIED) {
+                true => fault.with_remedy(
+                    "inside a sandbox, use the tools that `messaging setup HARNESS --add \
+                     --workers` adds.",
+                ),
+                false => fault,
+            }
         })?;
         let mailbox = CliMailbox::of(context, Some(mailbox))?;
         let mailbox_key = mailbox.open(&link).await.map_err(|fault| match fault.code {
@@ -153,7 +158,8 @@ impl<'a> WorkerApiClient<'a> {
             match self.get(name.clone()).await {
                 Ok(newest) if newest.cwd != resolved_worker.cwd => {
                     self.context.print_note(&format!(
-                        "This {name} has ended. A later worker in another folder has the same name."
+                        "This {name} has ended. A later worker in another folder has the same \
+                         name."
                     ));
                     ended_workers.push(resolved_worker);
                 }

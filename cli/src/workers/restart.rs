@@ -59,9 +59,13 @@ pub(crate) async fn resolve_worker_recipient(
         return Ok(displaced_worker.worker.name);
     }
     worktree_name(&displaced_worker).ok_or_else(|| {
-        let error_message = format!("this repository's worker {name} has ended, and a worker in another folder has its name");
+        let error_message = format!(
+            "this repository's worker {name} has ended, and a worker in another folder has its \
+             name"
+        );
         CliError::new(Code::AmbiguousAddress, error_message).with_remedy(format!(
-            "continue this one with `messaging spawn --resume {name} PROMPT`, or write to the other as {name}@DEVICE."
+            "continue this one with `messaging spawn --resume {name} PROMPT`, or write to the \
+             other as {name}@DEVICE."
         ))
     })
 }

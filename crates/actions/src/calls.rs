@@ -81,7 +81,10 @@ pub async fn run(
             check_delivered(&client.call::<call::RequestAnswer>(&params).await?.undelivered, id)?;
             match answer {
                 Answer::Once => "Allowed.",
-                Answer::Always => "Allowed. Their later requests are delivered, but wake an idle agent only if you allow them.",
+                Answer::Always => {
+                    "Allowed. Their later requests are delivered, but wake an idle agent only if \
+                     you allow them."
+                }
                 Answer::Accept => "Accepted.",
                 Answer::Decline => "Denied.",
                 Answer::Block => "Blocked.",

@@ -104,9 +104,16 @@ pub fn missing_message_notes(page: &ChatPage) -> Vec<String> {
         unread => format!("Older messages deleted: {} ({unread} unread)", deleted.count),
     });
     let unlinked = page.unlinked.iter().map(|label| {
-        format!("Your messages from {label} are missing here. To copy them, run `messaging device history add {label}`.")
+        format!(
+            "Your messages from {label} are missing here. To copy them, run `messaging device \
+             history add {label}`."
+        )
     });
-    let offline = page.offline_since.map(|_| "This device was offline for more than a week, so older messages may be missing. They arrive when their senders are online, unless those run a version before 0.5.0.".to_owned());
+    let offline = page.offline_since.map(|_| {
+        "This device was offline for more than a week, so older messages may be missing. They \
+         arrive when their senders are online, unless those run a version before 0.5.0."
+            .to_owned()
+    });
     deleted.into_iter().chain(unlinked).chain(offline).collect()
 }
 
@@ -115,5 +122,10 @@ pub fn missing_message_notes(page: &ChatPage) -> Vec<String> {
 pub fn repair_advice(names: &DisplayNames, view: &ConversationView) -> Option<String> {
     let Room::Channel(name) = &view.conversation else { return None };
     let persons = names.list(&view.disputed);
-    (!view.disputed.is_empty()).then(|| format!("The member lists of #{name} differ about {persons}: run `messaging channel repair {name}`."))
+    (!view.disputed.is_empty()).then(|| {
+        format!(
+            "The member lists of #{name} differ about {persons}: run `messaging channel repair \
+             {name}`."
+        )
+    })
 }

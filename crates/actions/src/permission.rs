@@ -78,7 +78,8 @@ pub fn once_question(approval: &Approval) -> String {
 #[must_use]
 pub fn always_question(approval: &Approval) -> String {
     format!(
-        "Always allow {} this exact call in this folder, until its work is merged or cleaned. The worker may edit what the command runs.",
+        "Always allow {} this exact call in this folder, until its work is merged or cleaned. The \
+         worker may edit what the command runs.",
         approval.asker()
     )
 }
@@ -216,7 +217,8 @@ pub fn caveats(approval: &Approval) -> impl Iterator<Item = &'static str> {
         ),
         (
             is_deny_only && approval.label.is_some(),
-            "The input has a credential or is too large, and stayed on its device. Here it can only be denied.",
+            "The input has a credential or is too large, and stayed on its device. Here it can \
+             only be denied.",
         ),
     ]
     .into_iter()

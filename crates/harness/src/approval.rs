@@ -51,7 +51,8 @@ pub(crate) fn malformed_arguments_refusal(arguments: &Value) -> Option<&'static 
         && has_valid_files(arguments)
         && (is_absent(artifact) || (artifact.is_object() && has_valid_files(artifact)));
     (!is_well_formed).then_some(
-        "The arguments do not fit the tool's schema: `files` must be an array of objects, and `artifact` an object, not a string.",
+        "The arguments do not fit the tool's schema: `files` must be an array of objects, and \
+         `artifact` an object, not a string.",
     )
 }
 

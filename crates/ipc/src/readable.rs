@@ -170,7 +170,10 @@ mod tests {
             |message| &mut message["parts"][1]["metadata"][file::EXTENSION],
         ];
         for place in places {
-            for name in "messageId contextId taskId artifactId role text url raw filename key required other".split(' ') {
+            for name in "messageId contextId taskId artifactId role text url raw filename key \
+                         required other"
+                .split(' ')
+            {
                 let mut changed = message.clone();
                 place(&mut changed)[name] = json!("hidden words!");
                 assert!(read(&changed).contains("hidden words!"), "{changed}");

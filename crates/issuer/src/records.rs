@@ -23,15 +23,21 @@ const LAYOUT: StoreLayout = StoreLayout {
     min_reader: 1,
     marks: &[("kind", "issuer")],
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
-        CREATE TABLE keys(number INTEGER PRIMARY KEY, kid TEXT NOT NULL, x TEXT NOT NULL, seed BLOB, nbf INTEGER NOT NULL,
+        CREATE TABLE keys(number INTEGER PRIMARY KEY, kid TEXT NOT NULL, x TEXT NOT NULL, seed \
+               BLOB, nbf INTEGER NOT NULL,
             retired_at INTEGER, revoked_at INTEGER);
-        CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at INTEGER NOT NULL);
-        CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
+        CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at \
+               INTEGER NOT NULL);
+        CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT \
+               NULL);",
     migrations: &[SchemaMigration {
         schema: 2,
         // A resumed account or device keeps its row, so that a directory that rereads the feed from
         // the start still sees the event.
-        steps: &[MigrationStep::Create("CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, at INTEGER NOT NULL)")],
+        steps: &[MigrationStep::Create(
+            "CREATE TABLE IF NOT EXISTS suspensions(subject TEXT PRIMARY KEY, kind TEXT NOT NULL, \
+             at INTEGER NOT NULL)",
+        )],
     }],
     ignored: &["_litestream_"],
     pages: StorePageConfig::SMALL,
@@ -180,7 +186,8 @@ impl IssuerDatabase {
 
     /// Records a sign-in. Returns `false` for an account that is deleted or suspended.
     pub(crate) fn sign_in(&self, account: &IssuerAccount, now: Ms) -> Result<bool, StoreError> {
-        let sql = "INSERT OR REPLACE INTO accounts SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT 1 FROM deletions WHERE id = ?1)";
+        let sql = "INSERT OR REPLACE INTO accounts SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT \
+                   1 FROM deletions WHERE id = ?1)";
         if self.is_suspended(&account.id)? {
             return Ok(false);
         }
@@ -273,8 +280,16 @@ fn put_keys(tx: &mut StoreTx<'_>, chain: &SigningKeyHistory) -> Result<(), Store
     for key in &chain.records {
         let seed = key.retired_at.is_none().then(|| *chain.signer.key.seed());
         tx.execute(
-            "INSERT INTO keys(kid, x, seed, nbf, retired_at, revoked_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
-            params![key.kid, key.x.as_str(), seed, key.nbf.cast_signed(), key.retired_at.map(u64::cast_signed), key.revoked_at.map(u64::cast_signed)],
+            "INSERT INTO keys(kid, x, seed, nbf, retired_at, revoked_at) VALUES (?1, ?2, ?3, ?4, \
+             ?5, ?6)",
+            params![
+                key.kid,
+                key.x.as_str(),
+                seed,
+                key.nbf.cast_signed(),
+                key.retired_at.map(u64::cast_signed),
+                key.revoked_at.map(u64::cast_signed)
+            ],
         )?;
     }
     Ok(())

@@ -153,7 +153,8 @@ fn add_throughput_goals(busy: &LoadTestResults, goals: &mut Vec<PerformanceGoal>
             value: cpu * baselines.verify_cpu,
             bound: GoalThreshold::AtMost(1.8),
             beside: format!(
-                "{:.1} us; a check {:.1} us, {:.1} us while every core checks; its rows alone {:.1} us",
+                "{:.1} us; a check {:.1} us, {:.1} us while every core checks; its rows alone \
+                 {:.1} us",
                 cpu * 1e6,
                 1e6 / baselines.verify_cpu,
                 1e6 / baselines.verify_busy,

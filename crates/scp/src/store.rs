@@ -41,12 +41,15 @@ const LAYOUT: StoreLayout = StoreLayout {
         CREATE TABLE endpoints(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
         CREATE TABLE grants(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
         CREATE TABLE groups(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
-        CREATE TABLE deliveries(seq INTEGER PRIMARY KEY AUTOINCREMENT, endpoint TEXT NOT NULL, envelope TEXT NOT NULL, id TEXT NOT NULL,
-            thread TEXT NOT NULL, acked INTEGER NOT NULL, expires INTEGER NOT NULL, doc TEXT NOT NULL, UNIQUE(endpoint, envelope));
+        CREATE TABLE deliveries(seq INTEGER PRIMARY KEY AUTOINCREMENT, endpoint TEXT NOT NULL, \
+               envelope TEXT NOT NULL, id TEXT NOT NULL,
+            thread TEXT NOT NULL, acked INTEGER NOT NULL, expires INTEGER NOT NULL, doc TEXT NOT \
+               NULL, UNIQUE(endpoint, envelope));
         CREATE INDEX deliveries_unread ON deliveries(endpoint, acked, seq);
         CREATE INDEX deliveries_id ON deliveries(id);
         CREATE INDEX deliveries_thread ON deliveries(thread);
-        CREATE TABLE sent(envelope TEXT PRIMARY KEY, endpoint TEXT NOT NULL, id TEXT NOT NULL, thread TEXT NOT NULL,
+        CREATE TABLE sent(envelope TEXT PRIMARY KEY, endpoint TEXT NOT NULL, id TEXT NOT NULL, \
+               thread TEXT NOT NULL,
             expires INTEGER NOT NULL, doc TEXT NOT NULL) WITHOUT ROWID;
         CREATE INDEX sent_id ON sent(id);
         CREATE INDEX sent_thread ON sent(thread);
@@ -105,7 +108,8 @@ impl ScpDatabase {
 
     /// Returns an endpoint's spawns, also those that have ended.
     pub(crate) fn spawns_of(&self, issuer: &str) -> ScpStoreResult<Vec<ScpEndpointGrant>> {
-        let sql = "SELECT doc FROM grants WHERE doc ->> 'issuer' = ?1 AND doc ->> 'steer_key' IS NOT NULL";
+        let sql = "SELECT doc FROM grants WHERE doc ->> 'issuer' = ?1 AND doc ->> 'steer_key' IS \
+                   NOT NULL";
         self.query_documents(sql, &[&issuer])
     }
 
@@ -199,14 +203,16 @@ impl ScpDatabase {
 
     /// Returns the replies and notices that answer a sent message.
     pub(crate) fn replies_to(&self, sent: &ScpSentCopy) -> ScpStoreResult<Vec<ScpDelivery>> {
-        let filter = "endpoint = ?1 AND thread = ?2 AND doc ->> '$.head.reply_to' = ?3 AND expires > ?4 ORDER BY seq";
+        let filter = "endpoint = ?1 AND thread = ?2 AND doc ->> '$.head.reply_to' = ?3 AND \
+                      expires > ?4 ORDER BY seq";
         self.deliveries(filter, params![sent.endpoint, sent.thread, sent.id, wall().as_i64()])
     }
 
     /// Returns the requests and the parent's messages, which can keep an agent from stopping.
     pub(crate) fn stop_candidates(&self, endpoint: &str) -> ScpStoreResult<Vec<ScpDelivery>> {
         let filter = "endpoint = ?1 AND expires > ?2
-            AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
+            AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER \
+                      BY seq";
         self.deliveries(filter, params![endpoint, wall().as_i64()])
     }
 
@@ -227,16 +233,19 @@ impl ScpDatabase {
         member: &str,
         suffix: &str,
     ) -> ScpStoreResult<Vec<ScpThreadPosition>> {
-        let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT thread FROM sent WHERE endpoint = ?1)
+        let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT \
+                   thread FROM sent WHERE endpoint = ?1)
             SELECT json_object('id', id, 'thread', thread, 'hop', max(hop)) FROM (
                 SELECT id, thread, doc ->> 'hop' AS hop FROM sent WHERE thread IN own
-                UNION ALL SELECT id, thread, doc ->> '$.head.hop' FROM deliveries WHERE thread IN own
+                UNION ALL SELECT id, thread, doc ->> '$.head.hop' FROM deliveries WHERE thread IN \
+                   own
             ) WHERE substr(id, -length(?2)) = ?2 GROUP BY id LIMIT 5";
         self.query_documents(sql, params![member, suffix])
     }
 
     pub(crate) fn is_in_thread(&self, id: &str, thread: &str) -> ScpStoreResult<bool> {
-        let sql = "SELECT 1 FROM sent WHERE id = ?1 AND thread = ?2 UNION ALL SELECT 1 FROM deliveries WHERE id = ?1 AND thread = ?2 LIMIT 1";
+        let sql = "SELECT 1 FROM sent WHERE id = ?1 AND thread = ?2 UNION ALL SELECT 1 FROM \
+                   deliveries WHERE id = ?1 AND thread = ?2 LIMIT 1";
         Ok(self.0.view().row(sql, [id, thread], |_| Ok(()))?.is_some())
     }
 
@@ -279,7 +288,8 @@ impl ScpDatabase {
     }
 
     pub(crate) fn thread_length(&self, thread: &str) -> ScpStoreResult<u64> {
-        let sql = "SELECT count(*) FROM (SELECT id FROM sent WHERE thread = ?1 UNION SELECT id FROM deliveries WHERE thread = ?1)";
+        let sql = "SELECT count(*) FROM (SELECT id FROM sent WHERE thread = ?1 UNION SELECT id \
+                   FROM deliveries WHERE thread = ?1)";
         let count: Option<i64> = self.0.view().row(sql, [thread], |row| row.get(0))?;
         Ok(count.map_or(0, i64::unsigned_abs))
     }
@@ -300,12 +310,14 @@ impl ScpDatabase {
 
     /// Returns the last 50 peeks at an address, the newest first.
     pub(crate) fn peeks(&self, address: &str) -> ScpStoreResult<Vec<ScpAuditEntry>> {
-        let sql = "SELECT doc FROM audit WHERE doc ->> 'event' = 'peek' AND doc ->> 'endpoint' = ?1 ORDER BY id DESC LIMIT 50";
+        let sql = "SELECT doc FROM audit WHERE doc ->> 'event' = 'peek' AND doc ->> 'endpoint' = \
+                   ?1 ORDER BY id DESC LIMIT 50";
         self.query_documents(sql, &[&address])
     }
 
     pub(crate) fn sweep(&self) -> ScpStoreResult<()> {
-        let unused_grant_filter = "(doc ->> 'is_over' OR doc ->> 'steer_key' IS NULL AND doc ->> 'spender' IS NULL) AND doc ->> 'expires'";
+        let unused_grant_filter = "(doc ->> 'is_over' OR doc ->> 'steer_key' IS NULL AND doc ->> \
+                                   'spender' IS NULL) AND doc ->> 'expires'";
         self.write(|tx| {
             for (table, time, seconds) in [
                 ("deliveries", "expires", WEEK_S),
@@ -395,7 +407,8 @@ pub(crate) fn insert_delivery(
     if let Some(seq) = tx.row(existing_seq_sql, [endpoint, envelope.as_str()], |row| row.get(0))? {
         return Ok((seq, false));
     }
-    let sql = "INSERT INTO deliveries(endpoint, envelope, id, thread, acked, expires, doc) VALUES (?1, ?2, ?3, ?4, 0, ?5, ?6)";
+    let sql = "INSERT INTO deliveries(endpoint, envelope, id, thread, acked, expires, doc) VALUES \
+               (?1, ?2, ?3, ?4, 0, ?5, ?6)";
     tx.execute(
         sql,
         params![
@@ -437,7 +450,8 @@ pub(crate) fn mark_stage(
     };
     let value =
         if let ScpDeliveryStage::Injected(at) = mark { to_json(&at)? } else { to_json(&true)? };
-    let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = '$.is_acked'
+    let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = \
+               '$.is_acked'
         WHERE endpoint = ?1 AND seq = ?2 AND NOT coalesce(doc ->> ?3, 0)";
     seqs.iter()
         .map(|seq| Ok(usize::from(tx.execute(sql, params![endpoint, seq, json_path, value])? > 0)))

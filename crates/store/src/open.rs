@@ -105,7 +105,8 @@ impl SqlStore {
     /// snapshot tests.
     pub fn dump_schema(&self) -> Result<String, StoreError> {
         let mut statements = self.view().rows(
-            "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\'",
+            "SELECT sql FROM sqlite_schema WHERE sql IS NOT NULL AND name NOT LIKE 'sqlite\\_%' \
+             ESCAPE '\\'",
             (),
             |row| row.get::<_, String>(0),
         )?;
@@ -386,7 +387,8 @@ fn set_record(
     value: &str,
 ) -> rusqlite::Result<()> {
     let sql = format!(
-        "INSERT INTO \"{}\"(key, value) VALUES (?1, ?2) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
+        "INSERT INTO \"{}\"(key, value) VALUES (?1, ?2) ON CONFLICT(key) DO UPDATE SET value = \
+         excluded.value",
         layout.records
     );
     conn.execute(&sql, [key, value]).map(|_| ())

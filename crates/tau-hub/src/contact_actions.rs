@@ -18,7 +18,8 @@ use crate::{TauContact, TauEnvelopeDirection, TauHubError, TauLogEntry, TauNode,
 /// Describes what accepting a contact does.
 pub fn accept_sentence(address: &Address) -> String {
     format!(
-        "Accept {address} as a tau contact, and pin its keys. It can then write to you, and reach your auto-reply command and the sub-taus that you expose to all contacts."
+        "Accept {address} as a tau contact, and pin its keys. It can then write to you, and reach \
+         your auto-reply command and the sub-taus that you expose to all contacts."
     )
 }
 
@@ -64,17 +65,36 @@ fn queue_request(
         let sign_key = Some(card.sign_key);
         let box_key = card.box_key;
         let name = PeerText::new(clean_name(&card.name));
-        let mut contact = contacts::get(tx, address)?.unwrap_or(TauContact { name, sign_key, box_key, ..TauContact::new(address, TauContactState::PendingOut, now) });
+        let mut contact = contacts::get(tx, address)?.unwrap_or(TauContact {
+            name,
+            sign_key,
+            box_key,
+            ..TauContact::new(address, TauContactState::PendingOut, now)
+        });
         if (contact.sign_key, contact.box_key) != (sign_key, box_key) {
-            let remedy = format!("ask its owner why. To trust the new keys, run `messaging tau remove {address}` and add it again.");
-            return Err(TauHubError::new(Code::InvalidState, format!("the keys of {address} have changed")).with_remedy(remedy));
+            let remedy = format!(
+                "ask its owner why. To trust the new keys, run `messaging tau remove {address}` \
+                 and add it again."
+            );
+            return Err(TauHubError::new(
+                Code::InvalidState,
+                format!("the keys of {address} have changed"),
+            )
+            .with_remedy(remedy));
         }
         if contact.state == TauContactState::PendingIn {
             // Their request arrived while the card was being fetched, so ours counts as an
             // acceptance.
             contact.state = TauContactState::Accepted;
         }
-        let entry = outbox::queue(node, tx, &contact, (TauThreadPosition::first(Id::random(&mut SystemRandom)), content), TauEnvelopeOrigin::Command, now)?;
+        let entry = outbox::queue(
+            node,
+            tx,
+            &contact,
+            (TauThreadPosition::first(Id::random(&mut SystemRandom)), content),
+            TauEnvelopeOrigin::Command,
+            now,
+        )?;
         Ok((contacts::put(tx, contact, now)?, entry))
     })
 }

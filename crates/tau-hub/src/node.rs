@@ -154,8 +154,13 @@ impl TauNode {
         if own.is_some_and(|own| own.sign_key() == published_key) {
             return Ok(());
         }
-        Err(TauHubError::new(Code::InvalidState, "the spine already publishes a card with other keys").with_remedy(
-            "on a device without tau keys, pass that tau's identity.json with --import. Or pass --replace, which loses its waiting mail and its contacts.",
+        Err(TauHubError::new(
+            Code::InvalidState,
+            "the spine already publishes a card with other keys",
+        )
+        .with_remedy(
+            "on a device without tau keys, pass that tau's identity.json with --import. Or pass \
+             --replace, which loses its waiting mail and its contacts.",
         ))
     }
 

@@ -27,16 +27,22 @@ pub const LAYOUT: StoreLayout = StoreLayout {
     baseline: "
 CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
 CREATE TABLE contacts (address TEXT PRIMARY KEY, state TEXT NOT NULL, data TEXT NOT NULL) STRICT;
-CREATE TABLE handled (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, id TEXT NOT NULL, UNIQUE (address, id)) STRICT;
-CREATE TABLE log (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, direction TEXT NOT NULL, id TEXT NOT NULL, data TEXT NOT NULL) STRICT;
-CREATE TABLE outbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, address TEXT NOT NULL, next_at INTEGER NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE handled (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, id TEXT NOT NULL, UNIQUE \
+               (address, id)) STRICT;
+CREATE TABLE log (seq INTEGER PRIMARY KEY, address TEXT NOT NULL, direction TEXT NOT NULL, id TEXT \
+               NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE outbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, address TEXT NOT NULL, next_at INTEGER \
+               NOT NULL, data TEXT NOT NULL) STRICT;
 CREATE INDEX outbox_address ON outbox(address);
-CREATE TABLE work (seq INTEGER PRIMARY KEY AUTOINCREMENT, kind TEXT NOT NULL, address TEXT NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE work (seq INTEGER PRIMARY KEY AUTOINCREMENT, kind TEXT NOT NULL, address TEXT NOT \
+               NULL, data TEXT NOT NULL) STRICT;
 CREATE INDEX work_address ON work(kind, address);
 CREATE TABLE guests (address TEXT PRIMARY KEY) STRICT;
-CREATE TABLE filed (mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, data TEXT NOT NULL) STRICT;
+CREATE TABLE filed (mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, data TEXT \
+               NOT NULL) STRICT;
 CREATE TABLE taken (
-  mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, session TEXT NOT NULL, id TEXT NOT NULL,
+  mail TEXT PRIMARY KEY, address TEXT NOT NULL, at INTEGER NOT NULL, session TEXT NOT NULL, id \
+               TEXT NOT NULL,
   role TEXT NOT NULL, relayed INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 CREATE INDEX taken_id ON taken(id);
@@ -54,7 +60,8 @@ const SCHEMA_2: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "handled", name: "ts", decl: "INTEGER" },
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS handled_ts ON handled(address, ts)"),
         MigrationStep::Create(
-            "CREATE TABLE IF NOT EXISTS cutoffs (address TEXT PRIMARY KEY, ts INTEGER NOT NULL) STRICT",
+            "CREATE TABLE IF NOT EXISTS cutoffs (address TEXT PRIMARY KEY, ts INTEGER NOT NULL) \
+             STRICT",
         ),
     ],
 };

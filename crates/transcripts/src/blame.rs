@@ -75,7 +75,8 @@ pub fn blame(repository: &Repository, asked: &LineRange) -> Result<BlamedLines, 
         (!is_uncommitted(id)).then(|| CommitSummary::read(repository, id)).transpose()?;
     if blamed.change.commit.as_ref().is_some_and(|commit| commit.is_cut_off(repository)) {
         return Err(ShareError::Invalid(format!(
-            "This shallow clone cannot tell who wrote {asked}. `git fetch --unshallow` gets the history."
+            "This shallow clone cannot tell who wrote {asked}. `git fetch --unshallow` gets the \
+             history."
         )));
     }
     Ok(blamed)
@@ -113,7 +114,9 @@ fn blame_command(repository: &Repository, asked: &LineRange) -> Result<Command, 
         // The name was not UTF-8, so this would switch off another filter.
         if key.contains(char::REPLACEMENT_CHARACTER) {
             return Err(ShareError::Invalid(
-                "This repository's settings have a filter whose name is not UTF-8, which git would run. Remove it from .git/config.".to_owned(),
+                "This repository's settings have a filter whose name is not UTF-8, which git \
+                 would run. Remove it from .git/config."
+                    .to_owned(),
             ));
         }
         command.arg(format!("--config-env={key}=MESSAGING_EMPTY"));

@@ -28,11 +28,12 @@ use crate::push::private_text;
 use crate::{FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, abbreviate_list};
 use base::{WorktreeBase, user_head_if_lacking};
 
-const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your checkout's packages instead of the \
-    worker's. Install its own with `git config messaging.setup 'npm ci'`.";
+const NO_WORKSPACE: &str = "The worktree has no node_modules, because yours would load your \
+                            checkout's packages instead of the worker's. Install its own with \
+                            `git config messaging.setup 'npm ci'`.";
 
-const SETUP_UNCONFIRMED: &str = "messaging.setup ran on your own commit, because nobody confirmed that it may run the scripts of \
-    unmerged work. Add --yes for that.";
+const SETUP_UNCONFIRMED: &str = "messaging.setup ran on your own commit, because nobody confirmed \
+                                 that it may run the scripts of unmerged work. Add --yes for that.";
 
 /// A worktree that is about to be created.
 #[derive(Clone, Serialize, Deserialize)]
@@ -237,8 +238,12 @@ impl PlannedWorktree {
         }
         notes.extend(self.recovered.clone());
         notes.extend(self.obstacle.iter().map(|why| {
-            let parent_folder_text = one_line(&files::folder_of(&worktree.path).to_string_lossy(), 400);
-            format!("The worktree is in {parent_folder_text}, and not beside your checkout, because {why}.")
+            let parent_folder_text =
+                one_line(&files::folder_of(&worktree.path).to_string_lossy(), 400);
+            format!(
+                "The worktree is in {parent_folder_text}, and not beside your checkout, because \
+                 {why}."
+            )
         }));
         let existing_branches = source.branches()?;
         Ok((

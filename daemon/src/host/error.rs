@@ -24,7 +24,8 @@ pub enum HostSetupError {
     Mixed(&'static str),
     /// The socket folder's path is too long for a socket's address, in bytes.
     #[error(
-        "the socket folder's path is {bytes} bytes long, but a Unix socket address allows only {limit}"
+        "the socket folder's path is {bytes} bytes long, but a Unix socket address allows only \
+         {limit}"
     )]
     RunTooLong {
         /// The length of the absolute path.
@@ -93,9 +94,9 @@ impl HostSetupError {
             Self::Unnamed => {
                 "let the host start the daemon, or use another folder with --home".into()
             }
-            Self::OtherRealm { .. } => {
-                "use the folder's own realm, or another messaging folder: a messaging folder cannot change realms".into()
-            }
+            Self::OtherRealm { .. } => "use the folder's own realm, or another messaging folder: \
+                                        a messaging folder cannot change realms"
+                .into(),
             Self::NoRealm(_) => {
                 "nothing was written; start again when the directory is reachable".into()
             }

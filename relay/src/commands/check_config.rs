@@ -126,15 +126,17 @@ fn check(config: &RelayServerConfig) -> Result<Vec<String>, RelayStartError> {
     let files_allowed = files::allow(files_needed);
     if files_allowed < files_needed {
         notes.push(format!(
-            "the open-file limit is {files_allowed}, but the connection limits need {files_needed}: raise LimitNOFILE or \
-             ulimit -n"
+            "the open-file limit is {files_allowed}, but the connection limits need \
+             {files_needed}: raise LimitNOFILE or ulimit -n"
         ));
     }
 
     let behind_proxy = config.relay_id.as_ref().is_some_and(|id| id.as_str().starts_with("wss:"));
     if behind_proxy && config.tls.is_none() && config.trusted_proxies.is_empty() {
         notes.push(
-            "a reverse proxy terminates TLS, but --trusted-proxy is not set: all clients count as one address".to_owned(),
+            "a reverse proxy terminates TLS, but --trusted-proxy is not set: all clients count as \
+             one address"
+                .to_owned(),
         );
     }
     if config.trusted_proxies.iter().any(IpRange::covers_all_addresses) {

@@ -49,7 +49,10 @@ pub(super) async fn find(
                 .flat_map(CodeReference::commit_ids)
                 .any(|id| id.contains(char::is_alphabetic) && id.contains(char::is_numeric))
             {
-                context.print_to_stderr("That commit was not found. For a better match, run `git fetch` and `messaging answer` in its repository.\n");
+                context.print_to_stderr(
+                    "That commit was not found. For a better match, run `git fetch` and \
+                     `messaging answer` in its repository.\n",
+                );
             }
             let asked = asked_folder.and_then(|folder| Repository::containing(&folder).ok());
             let chosen = match (&reference, asked) {

@@ -47,7 +47,7 @@ pub(crate) struct ContactListArgs {
 }
 
 const ONLY_KNOWN: &str = "A colleague's agents are unknown here until you look that person up: \
-run `messaging people search <name>`, then list again.";
+                          run `messaging people search <name>`, then list again.";
 
 impl ContactListArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
@@ -148,7 +148,8 @@ impl ContactListArgs {
             CliOutput { note: hidden_note, ..report }
         } else {
             report.with_note(
-                "No agents of other people are running. You can still write to a person: `messaging team list` lists the members.",
+                "No agents of other people are running. You can still write to a person: \
+                 `messaging team list` lists the members.",
             )
         })
     }

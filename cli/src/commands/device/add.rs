@@ -67,7 +67,8 @@ impl DeviceAddArgs {
             if plan.is_takeover {
                 return Err(CliError::usage(
                     "another computer hosts your team's relay",
-                    "omit the options for hosting, or move the team here with `messaging team host`.",
+                    "omit the options for hosting, or move the team here with `messaging team \
+                     host`.",
                 ));
             }
             let hosting_result = host_relay(context, &link, plan).await?;
@@ -87,12 +88,14 @@ impl DeviceAddArgs {
         let _ = context.print_event(&report.json, &report.text);
         context.print_note(report.note.as_deref().unwrap_or_default());
         if prompt::confirm(
-            "Optional: Wait here until it has joined, and then choose whether to sync your chats with it and make it an admin.",
+            "Optional: Wait here until it has joined, and then choose whether to sync your chats \
+             with it and make it an admin.",
         )
         .await?
         {
             let deadline = messaging_runtime::clock::wall().plus(MINUTES * 60_000);
-            let is_new = |id: &MachineId| earlier_devices.iter().all(|earlier| earlier.device != *id);
+            let is_new =
+                |id: &MachineId| earlier_devices.iter().all(|earlier| earlier.device != *id);
             history::offer_when_joined(context, &link, deadline, is_new).await;
             for member in team::list(&link).await?.members {
                 let is_known = team.members.iter().any(|known| known.machine == member.machine);
@@ -117,7 +120,8 @@ impl DeviceAddArgs {
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
         let relay = status.relay.url.as_ref().map_or("DIRECTORY", |url| url.as_str());
         context.print_to_stderr(&format!(
-            "On your other computer, run:\n  messaging daemon start\n  messaging link {}\nThen paste its link here.\n",
+            "On your other computer, run:\n  messaging daemon start\n  messaging link {}\nThen \
+             paste its link here.\n",
             quoted(&render::safe_line(relay))
         ));
 
@@ -133,9 +137,9 @@ async fn offer_admin_role(
 ) -> Result<(), CliError> {
     let label = &member.label;
     let question = format!(
-        "Optional: Make {label}, with the fingerprint {}, an admin too. It can then invite and remove anybody, and host \
-         the team if you lose this device. Say no for a server that runs other people's work. \
-         `messaging identity show` on {label} must show the same fingerprint.",
+        "Optional: Make {label}, with the fingerprint {}, an admin too. It can then invite and \
+         remove anybody, and host the team if you lose this device. Say no for a server that runs \
+         other people's work. `messaging identity show` on {label} must show the same fingerprint.",
         fingerprint(&member.machine)
     );
     if prompt::confirm(&question).await? {
@@ -159,7 +163,8 @@ fn require_own_admin(members: &[Member]) -> Result<&Member, CliError> {
     let remedy = match admins.clone().find(|admin| admin.person == own_member.person) {
         Some(own) => format!("run this on your device {}.", own.label),
         None => format!(
-            "ask {} to run `messaging team invite {}`. Give that ticket to `{JOIN}` on your other computer.",
+            "ask {} to run `messaging team invite {}`. Give that ticket to `{JOIN}` on your other \
+             computer.",
             admins.map(team::member_name).collect::<Vec<_>>().join(" or "),
             own_member.person
         ),
@@ -188,16 +193,18 @@ async fn invite(
     context
         .print_note(&format!("On your other computer, run:\n  {JOIN}\nThen paste this ticket:\n"));
     let mut note = format!(
-        "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join as you.\n\
-         This device is {0}, with the fingerprint {fingerprint}.\n\
-         For the same chats on both, run `messaging device history add {0}` there, and `messaging device history add LABEL` here.\n\
-         So that the team can go on if you lose this device, run `messaging team role {1}@LABEL admin` here.",
+        "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join \
+         as you.\nThis device is {0}, with the fingerprint {fingerprint}.\nFor the same chats on \
+         both, run `messaging device history add {0}` there, and `messaging device history add \
+         LABEL` here.\nSo that the team can go on if you lose this device, run `messaging team \
+         role {1}@LABEL admin` here.",
         me.label, me.person
     );
     if status.relay_route.is_none()
         && status.relay.url.as_ref().is_some_and(|relay| is_loopback_url(relay.as_str()))
     {
-        note += "\nThe team's relay has a localhost address, so the other computer needs a tunnel to it.";
+        note += "\nThe team's relay has a localhost address, so the other computer needs a tunnel \
+                 to it.";
     }
 
     let document = json!({

@@ -73,7 +73,8 @@ impl DeviceRemoveArgs {
                 "in a team, an admin removes devices with another command",
             )
             .with_remedy(
-                "run `messaging team remove PERSON@DEVICE`, or `messaging team leave` for this device.",
+                "run `messaging team remove PERSON@DEVICE`, or `messaging team leave` for this \
+                 device.",
             ));
         }
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
@@ -129,7 +130,8 @@ async fn remove_this_device(
     device: &DeviceView,
 ) -> Result<CliOutput, CliError> {
     let confirm_prompt = format!(
-        "Remove this device, {}, from your account. It will no longer send or receive messages, and cannot rejoin.",
+        "Remove this device, {}, from your account. It will no longer send or receive messages, \
+         and cannot rejoin.",
         device.label
     );
     if !context.confirm(&confirm_prompt).await? {
@@ -138,7 +140,8 @@ async fn remove_this_device(
     let params = Params { device: device.device, reason: None, token: None };
     let remove_result = link.call::<call::DeviceRemove>(&params).await?;
     Ok(CliOutput::of(&remove_result, "removed this device\n").with_note(
-        "Existing messages can still be read here. Next: to use this computer again, run `messaging login` with another folder (--home).",
+        "Existing messages can still be read here. Next: to use this computer again, run \
+         `messaging login` with another folder (--home).",
     ))
 }
 
@@ -154,7 +157,8 @@ async fn remove_other_device(
     let added_date_suffix =
         removal_preview.since.map(|at| format!(", added {}", date(at))).unwrap_or_default();
     let confirm_prompt = format!(
-        "Remove {}{added_date_suffix}, from your account{}. It will no longer receive messages, and cannot rejoin. You will be asked to sign in.",
+        "Remove {}{added_date_suffix}, from your account{}. It will no longer receive messages, \
+         and cannot rejoin. You will be asked to sign in.",
         removal_preview.label,
         if lost { " as lost" } else { "" },
     );
@@ -166,7 +170,8 @@ async fn remove_other_device(
     let login_start = link.call::<call::DeviceLogin>(&login).await.map_err(|fault| {
         fault.with_remedy_for_code(
             Code::Forbidden,
-            "run this on a device that signed in through a browser: a linked device can remove only itself.",
+            "run this on a device that signed in through a browser: a linked device can remove \
+             only itself.",
         )
     })?;
     let login_state = wait_for_sign_in(context, link, &login_start).await?;

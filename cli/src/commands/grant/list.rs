@@ -47,7 +47,8 @@ impl GrantListArgs {
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
         let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
-            "No grants. By default in a team, chat messages are accepted and requests wait for your approval.",
+            "No grants. By default in a team, chat messages are accepted and requests wait for \
+             your approval.",
         );
         let names = DisplayNames::of(&link, &(&grants.grants, &lists)).await;
         for grant in &grants.grants {
@@ -77,7 +78,10 @@ impl GrantListArgs {
             notes.push("Some of your grants have lapsed: see `messaging grant review`.".to_owned());
         } else if grants.grants.iter().any(leaves_open) {
             let realm = if link.is_in_directory().await { "your organisation" } else { "a team" };
-            notes.push(format!("`default` in {realm}: chat messages are accepted and requests wait for your approval."));
+            notes.push(format!(
+                "`default` in {realm}: chat messages are accepted and requests wait for your \
+                 approval."
+            ));
         }
         Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }

@@ -130,7 +130,9 @@ impl GrantSetArgs {
 
         if is_untrusted && report.exit == CliExitCode::Done {
             report.note.get_or_insert_with(|| {
-                "Their requests wake an idle agent only when you allow them, or while you trust them: see `messaging grant trust`.".to_owned()
+                "Their requests wake an idle agent only when you allow them, or while you trust \
+                 them: see `messaging grant trust`."
+                    .to_owned()
             });
         }
         Ok(report)

@@ -13,7 +13,8 @@ use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_tim
 use crate::team::membership::fetch_daemon_status;
 use crate::{access, team};
 
-const CLASSICAL: &str = "The relay no longer stores post-quantum keys. Replace yours with a classical key, about which your contacts get an alert.";
+const CLASSICAL: &str = "The relay no longer stores post-quantum keys. Replace yours with a \
+                         classical key, about which your contacts get an alert.";
 
 /// Rotate this device's encryption key now
 ///
@@ -90,11 +91,19 @@ async fn confirm_restore(context: &CliContext, link: &DaemonLink<'_>) -> Result<
     };
 
     let steps = [
-        format!("Replace the key that was published for this device {}, and that it does not have", format_past_time(&context.screen, published_at)),
-        "    Continue only if you restored this device from an older backup than that. Otherwise somebody else has".to_owned(),
+        format!(
+            "Replace the key that was published for this device {}, and that it does not have",
+            format_past_time(&context.screen, published_at)
+        ),
+        "    Continue only if you restored this device from an older backup than that. Otherwise \
+         somebody else has"
+            .to_owned(),
         "    its keys, and an admin must remove it from the team.".to_owned(),
-        "Turn off shares, approvers, linked devices and browsers, and hold unfinished mail for you, as after any restore".to_owned(),
-        "Messages that were encrypted to the missing key stay unreadable. Their senders are told.".to_owned(),
+        "Turn off shares, approvers, linked devices and browsers, and hold unfinished mail for \
+         you, as after any restore"
+            .to_owned(),
+        "Messages that were encrypted to the missing key stay unreadable. Their senders are told."
+            .to_owned(),
     ];
     plan::confirm(context, &steps).await
 }

@@ -149,7 +149,8 @@ impl OfferAddArgs {
             .filter(|sender| !offer.agents && set_result.outdated.contains(&sender.device))
         {
             context.print_to_stderr(&format!(
-                "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, its agents can pose as its terminal.\n",
+                "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, \
+                 its agents can pose as its terminal.\n",
                 device.name
             ));
         }
@@ -159,7 +160,8 @@ impl OfferAddArgs {
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
         let label = status.released.identity.map(|me| me.label.to_string()).unwrap_or_default();
         let next_step_hint = format!(
-            "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A teammate writes your name for `me`."
+            "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A \
+             teammate writes your name for `me`."
         );
         Ok(CliOutput::of(&offer.to_public_json(&name), format!("the offer {name} is live\n"))
             .with_note(next_step_hint))
@@ -296,7 +298,8 @@ async fn check_harness(
 
     let arguments = offer.arguments.iter().map(Into::into).collect();
     if preset.exposes_home(arguments, &offer.cwd, offer.worktree) {
-        let no_sandbox_warning = "the workers run commands without a sandbox, so a requester can read your files, including this device's keys";
+        let no_sandbox_warning = "the workers run commands without a sandbox, so a requester can \
+                                  read your files, including this device's keys";
         warnings.push(no_sandbox_warning.to_owned());
     }
     if !offer.acp {
@@ -335,19 +338,30 @@ fn describe_offer_plan(
     if !offer.arguments.is_empty() {
         lines.push(format!("Arguments: {}", offer.arguments.join(" ")));
     }
-    lines.push("It accepts tasks from these devices. `messaging identity show` there must show the same fingerprint.".to_owned());
+    lines.push(
+        "It accepts tasks from these devices. `messaging identity show` there must show the same \
+         fingerprint."
+            .to_owned(),
+    );
     lines.extend(
         offer
             .from
             .iter()
             .map(|sender| format!("- {}  {}", sender.name, fingerprint(&sender.device))),
     );
-    lines.push(match offer.agents {
-        true => "Their agents can send tasks without asking anyone, so this offer is a way out of their sandboxes.",
-        false => "Only a person's terminal or paired browser can send a task, not an agent.",
-    }.to_owned());
+    lines.push(
+        match offer.agents {
+            true => {
+                "Their agents can send tasks without asking anyone, so this offer is a way out of \
+                 their sandboxes."
+            }
+            false => "Only a person's terminal or paired browser can send a task, not an agent.",
+        }
+        .to_owned(),
+    );
     lines.push(format!(
-        "The workers get the daemon's variables and this shell's PATH. No API key is stored: run `{}` here once, and sign in.",
+        "The workers get the daemon's variables and this shell's PATH. No API key is stored: run \
+         `{}` here once, and sign in.",
         preset.program()
     ));
     lines.extend(

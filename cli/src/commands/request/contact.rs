@@ -27,7 +27,10 @@ pub(super) async fn offer_asking(
     let question =
         format!("Also let {name} ask your agents. Each request will wait for your approval.");
     if context.globals.yes || !prompt::can_ask() || !prompt::confirm(&question).await? {
-        context.print_note(&format!("{name} cannot ask your agents. To allow that, run `messaging grant set PERSON --ask request`."));
+        context.print_note(&format!(
+            "{name} cannot ask your agents. To allow that, run `messaging grant set PERSON --ask \
+             request`."
+        ));
         return Ok(());
     }
 

@@ -53,7 +53,10 @@ pub(super) async fn offer(
         && fresh.is_agent_closed
         && let Ok(runner) = prepare(context, link, &fresh).await
     {
-        context.print_to_stderr("The agent's window is closed. If you say no to this, you can leave the question for that window.\n");
+        context.print_to_stderr(
+            "The agent's window is closed. If you say no to this, you can leave the question for \
+             that window.\n",
+        );
         if prompt::confirm(&fresh.confirmation(&runner.describe_provider())).await? {
             return approve(context, link, &fresh, runner).await.map(Some);
         }
@@ -64,7 +67,10 @@ pub(super) async fn offer(
 /// Says that a plain approval gets no answer yet, if the question's agent is closed.
 pub(super) async fn note_if_closed(context: &CliContext, link: &DaemonLink<'_>, id: Ulid) {
     if FreshAnswer::fetch(link.borrow(), id).await.is_ok_and(|fresh| fresh.is_agent_closed) {
-        context.print_to_stderr("The agent's window is closed. Without --fresh, the question waits until you open it.\n");
+        context.print_to_stderr(
+            "The agent's window is closed. Without --fresh, the question waits until you open \
+             it.\n",
+        );
     }
 }
 

@@ -105,7 +105,12 @@ impl RequestListArgs {
         }
         let mut hints = answer_hints(!waiting_requests.requests.iter().all(is_stopped), &approvals);
         if waiting_requests.requests.iter().any(is_stopped) {
-            hints.push("To decide on a whole request for which the guard stopped a call, see `messaging request show ID`, and answer with `messaging allow ID --act` or `messaging deny ID`.".to_owned());
+            hints.push(
+                "To decide on a whole request for which the guard stopped a call, see `messaging \
+                 request show ID`, and answer with `messaging allow ID --act` or `messaging deny \
+                 ID`."
+                    .to_owned(),
+            );
         }
         Ok(if hints.is_empty() { report } else { report.with_note(hints.join("\n")) })
     }

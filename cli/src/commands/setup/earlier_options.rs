@@ -136,7 +136,8 @@ impl SetupArgs {
         let mut lines = Vec::new();
         if self.project.is_some() && !lost_naming_and_start.is_empty() {
             lines.push(format!(
-                "This removes {} from the project's files. To keep an option, add it to this command.",
+                "This removes {} from the project's files. To keep an option, add it to this \
+                 command.",
                 lost_naming_and_start.join(", ")
             ));
         }
@@ -149,7 +150,11 @@ impl SetupArgs {
             lines.push(format!("This turns off {}.{hint}", lost_flags.join(", ")));
         }
         if self.harness == Harness::ClaudeCode && !self.wake {
-            lines.push("Without --wake, an idle window shows no teammate's request, and no message wakes its agent.".to_owned());
+            lines.push(
+                "Without --wake, an idle window shows no teammate's request, and no message wakes \
+                 its agent."
+                    .to_owned(),
+            );
         }
         lines
     }

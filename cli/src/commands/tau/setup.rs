@@ -15,7 +15,8 @@ use crate::error::CliError;
 use crate::mailbox::CliMailbox;
 use crate::render::{CliOutput, KeyValueList};
 
-const NO_SPINE: &str = "No spine is set up, or its token is missing. Run `messaging tau init --name NAME --spine URL --token-file FILE`.";
+const NO_SPINE: &str = "No spine is set up, or its token is missing. Run `messaging tau init \
+                        --name NAME --spine URL --token-file FILE`.";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TauInitArgs {
@@ -176,7 +177,10 @@ async fn reload_hub(context: &CliContext, node: &TauNode) -> Result<(), CliError
     let link = match context.connect().await {
         Err(fault) if fault.is_daemon_unavailable() => {
             if is_enabled {
-                context.print_note("The daemon is not running, so no mail arrives yet. Run `messaging daemon start`.");
+                context.print_note(
+                    "The daemon is not running, so no mail arrives yet. Run `messaging daemon \
+                     start`.",
+                );
             }
             return Ok(());
         }

@@ -49,7 +49,8 @@ impl TeamClaimArgs {
                         ..CliOutput::of(&claim_result, text)
                     };
                     return Ok(report.with_note(
-                        "Next: give an admin the card from `messaging team pair`, then run `messaging team claim` again.",
+                        "Next: give an admin the card from `messaging team pair`, then run \
+                         `messaging team claim` again.",
                     ));
                 }
                 Claimed::Joined { team, person, label, .. } => {

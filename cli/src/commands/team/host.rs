@@ -63,7 +63,8 @@ async fn stop(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, 
     };
     if !context
         .confirm(
-            "Stop the relay. No message moves between your team's devices until it has a relay again.",
+            "Stop the relay. No message moves between your team's devices until it has a relay \
+             again.",
         )
         .await?
     {

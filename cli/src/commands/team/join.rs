@@ -72,7 +72,8 @@ impl TeamJoinArgs {
         facts.add("You", format!("{}@{}", join_result.person, join_result.label));
         let report = CliOutput::of(&join_result, facts.render(&context.screen));
         Ok(report.with_note(
-            "Next: list the members with `messaging team list`, and their agents with `messaging contact list`.",
+            "Next: list the members with `messaging team list`, and their agents with `messaging \
+             contact list`.",
         ))
     }
 }

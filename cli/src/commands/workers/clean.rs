@@ -243,7 +243,10 @@ async fn remove_leftovers(
         (_, true) => report,
         _ => CliOutput {
             exit: if name.is_some() { CliExitCode::Failed } else { CliExitCode::Done },
-            ..report.with_note("Next: keep the work with `messaging merge NAME`, or discard it with `messaging discard NAME`.")
+            ..report.with_note(
+                "Next: keep the work with `messaging merge NAME`, or discard it with `messaging \
+                 discard NAME`.",
+            )
         },
     })
 }

@@ -105,10 +105,12 @@ impl MergeArgs {
             };
         if self.resolve && worktree.pushed_branch().is_some() {
             let error_message = format!(
-                "{name} is in review, and has no known conflict or failed check; nothing was merged"
+                "{name} is in review, and has no known conflict or failed check; nothing was \
+                 merged"
             );
             return Err(CliError::new(Code::InvalidState, error_message).with_remedy(format!(
-                "`messaging pr {name} --resolve` looks at the remote. `messaging merge {name}` merges it into your branch anyway."
+                "`messaging pr {name} --resolve` looks at the remote. `messaging merge {name}` \
+                 merges it into your branch anyway."
             )));
         }
         let Some(is_confirmed) = confirm_running_scripts(context, name, &merge).await? else {
@@ -202,7 +204,8 @@ async fn confirm_running_scripts(
 
     let script_names = one_line(&changed_scripts.unwrap_or_default(), 400);
     let error_message = format!(
-        "the merge would run scripts that the worker changed, so --yes is not enough: {script_names}"
+        "the merge would run scripts that the worker changed, so --yes is not enough: \
+         {script_names}"
     );
     Err(untrusted_cause_error(context, Code::Forbidden, name, &error_message)
         .with_remedy("confirm it in your own terminal, or skip the hooks with --no-verify."))
@@ -213,23 +216,30 @@ pub(super) fn merge_error(context: &CliContext, work: &FoundWork, error: MergeEr
     let FoundWork { name, worker, .. } = work;
     let verb = work.resolving_verb();
     let remedy = match &error {
-        MergeError::Conflict(_) if worker.as_ref().is_none_or(|worker| worker.harness.is_none()) => {
+        MergeError::Conflict(_)
+            if worker.as_ref().is_none_or(|worker| worker.harness.is_none()) =>
+        {
             format!(
-                "run `messaging {verb} {name} --resolve`, which marks the conflicts and prints their folder. Edit the files there, then run `messaging {verb} {name}` again."
+                "run `messaging {verb} {name} --resolve`, which marks the conflicts and prints \
+                 their folder. Edit the files there, then run `messaging {verb} {name}` again."
             )
         }
         MergeError::Conflict(_) => {
             format!("hand it back with `messaging {verb} {name} --resolve`.")
         }
-        MergeError::Hook(_) => {
-            "ask the worker for a fix, make one commit with --squash or -m, or skip the hooks with --no-verify. The hooks run in a separate \
-             folder: if a file is missing there, set `git config messaging.setup` or list it in .worktreeinclude."
-                .to_owned()
-        }
+        MergeError::Hook(_) => "ask the worker for a fix, make one commit with --squash or -m, or \
+                                skip the hooks with --no-verify. The hooks run in a separate \
+                                folder: if a file is missing there, set `git config \
+                                messaging.setup` or list it in .worktreeinclude."
+            .to_owned(),
         MergeError::Check(_) => failed_check_remedy(work),
         // A check of the person's branch does not count for the remote's.
-        MergeError::Unchecked if verb == "pr" => "run it in a terminal or with --yes, which runs the check. --no-verify skips it.".to_owned(),
-        MergeError::Unchecked => format!("run `messaging check {name}` first. --yes also runs it, and --no-verify skips it."),
+        MergeError::Unchecked if verb == "pr" => "run it in a terminal or with --yes, which runs \
+                                                  the check. --no-verify skips it."
+            .to_owned(),
+        MergeError::Unchecked => format!(
+            "run `messaging check {name}` first. --yes also runs it, and --no-verify skips it."
+        ),
         _ => "fix the cause, and run the command again.".to_owned(),
     };
     let error = match error {

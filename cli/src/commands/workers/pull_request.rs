@@ -161,7 +161,8 @@ fn set_description(
 ) -> Result<(), CliError> {
     match (&mut request.description, text) {
         (None, text) if edits || text.is_some() => context.print_note(
-            "Warning: your text is not used, because only a new request that `gh` or `glab` opens takes one.",
+            "Warning: your text is not used, because only a new request that `gh` or `glab` opens \
+             takes one.",
         ),
         (Some(description), Some(text)) => description.text = text,
         _ => {}
@@ -181,13 +182,16 @@ fn next_step(work: &FoundWork, outcome: &PullRequestOutcome) -> String {
             format!("Next: hand that back with `messaging pr {name} --resolve`.")
         }
         branch if branch.opened && work.worktree.is_imported() => {
-            "Next: give it review comments with `messaging task reply TASK TEXT`, and push its result again.".to_owned()
+            "Next: give it review comments with `messaging task reply TASK TEXT`, and push its \
+             result again."
+                .to_owned()
         }
         branch if branch.opened && !has_harness => {
             format!("Next: after a review, edit its worktree and run `messaging pr {name}` again.")
         }
         branch if branch.opened => format!(
-            "Next: give it review comments with `messaging send {name} --stdin`, and run `messaging pr {name}` again."
+            "Next: give it review comments with `messaging send {name} --stdin`, and run \
+             `messaging pr {name}` again."
         ),
         branch if branch.url.is_some() => "Next: open that link for the pull request.".to_owned(),
         _ => "Next: open a pull request for that branch. The remote gave no link.".to_owned(),

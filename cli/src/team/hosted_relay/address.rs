@@ -26,7 +26,10 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
     let is_wildcard = address.parse().is_ok_and(|socket: SocketAddr| socket.ip().is_unspecified());
     let is_usable = !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0");
     let relay = if is_usable { input::relay_url(&format!("wss://{address}")).ok() } else { None };
-    relay.ok_or("a host name or an IP address that others can reach, such as 100.64.0.7 or laptop.example:8443")
+    relay.ok_or(
+        "a host name or an IP address that others can reach, such as 100.64.0.7 or \
+         laptop.example:8443",
+    )
 }
 
 /// Lists this computer's addresses, and asks for one.
@@ -52,7 +55,8 @@ pub(super) async fn prompt_for_address() -> Result<RelayUrl, CliError> {
         prompt::write(&format!("  {number}  {ip}  ({}, {note})\n", render::safe_line(name)));
     }
     prompt::write(
-        "If the devices are on different networks, press Ctrl-C and add `--rendezvous n0` to the command.\n",
+        "If the devices are on different networks, press Ctrl-C and add `--rendezvous n0` to the \
+         command.\n",
     );
     let answer = prompt::ask(if local_addresses.is_empty() {
         "Address: "

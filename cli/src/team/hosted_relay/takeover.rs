@@ -57,7 +57,8 @@ pub(super) fn read_roster(home: &Path) -> Result<Roster, CliError> {
     match read() {
         Ok(Some((roster, 1..))) => Ok(roster),
         Ok(_) => Err(CliError::local_failure(
-            "this device has lost its own copy of the team's roster, so it cannot give one to its relay",
+            "this device has lost its own copy of the team's roster, so it cannot give one to its \
+             relay",
             "restore a snapshot of this device, or have another admin run `messaging team host`.",
         )),
         Err(error) => Err(CliError::local_failure(
@@ -81,7 +82,8 @@ pub(super) async fn offer_removal(
     }
 
     context.print_to_stderr(
-        "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`, once the other members have moved.\n",
+        "If the old host is lost, remove it with `messaging team remove PERSON@LABEL`, once the \
+         other members have moved.\n",
     );
     if !history::may_offer(context) {
         return Ok(());
@@ -120,8 +122,8 @@ async fn await_every_member(
     }
 
     context.print_to_stderr(&format!(
-        "Send the members this line:\n  {command}\n\
-         The removal waits until every other device has run it. Ctrl-C cancels only the removal.\n"
+        "Send the members this line:\n  {command}\nThe removal waits until every other device has \
+         run it. Ctrl-C cancels only the removal.\n"
     ));
 
     let mut shown_names = Vec::new();

@@ -33,8 +33,8 @@ impl AuditPrinter {
             format!("Following the directory with key {}.", key.as_str())
         } else {
             format!(
-                "Following the directory with key {}.\nThis key is unverified. Next: compare it with the one \
-                 your client pins, or give it with --key.",
+                "Following the directory with key {}.\nThis key is unverified. Next: compare it \
+                 with the one your client pins, or give it with --key.",
                 key.as_str()
             )
         };
@@ -52,8 +52,9 @@ impl AuditPrinter {
         let first = epochs.start;
         let last = epochs.end.saturating_sub(1);
         let message = format!(
-            "Epochs {first} to {last} are unaudited: the directory did not show all their changes, so they \
-             could hide a rollback.\nNext: ask the operator why, then run: messaging-audit acknowledge {first} {last}"
+            "Epochs {first} to {last} are unaudited: the directory did not show all their \
+             changes, so they could hide a rollback.\nNext: ask the operator why, then run: \
+             messaging-audit acknowledge {first} {last}"
         );
         self.print(&message, &json!({"event": "unaudited", "first": first, "last": last}));
     }
@@ -128,9 +129,9 @@ impl AuditPrinter {
         let AuditComparison { compared, apart, evidence } = comparison;
         let mut message = match evidence {
             Some(_) => "The two files record different histories.".to_owned(),
-            None if *compared == 0 => {
-                "The files cover no common period, so nothing was compared. Next: compare again when both have more data.".to_owned()
-            }
+            None if *compared == 0 => "The files cover no common period, so nothing was compared. \
+                                       Next: compare again when both have more data."
+                .to_owned(),
             None => format!("The files agree in {}.", pluralize(*compared, "tree head")),
         };
         if *apart > 0 && *compared > 0 {
@@ -147,8 +148,8 @@ impl AuditPrinter {
     pub(super) fn report_misbehavior(self, evidence: &MisbehaviorEvidence, path: &Path) {
         let strength = evidence.lie.strength();
         let message = format!(
-            "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, and show it to the directory's users and \
-             operator. Anyone can check it: messaging-audit verify {}",
+            "{}\n{}\nThe evidence is in {}.\nNext: keep a copy, and show it to the directory's \
+             users and operator. Anyone can check it: messaging-audit verify {}",
             evidence.lie.description(),
             describe_strength(strength),
             path.display(),
@@ -220,7 +221,8 @@ fn describe_strength(weight: EvidenceStrength) -> &'static str {
             "This is proven: the directory's own signatures contradict each other."
         }
         EvidenceStrength::Reported => {
-            "Every part is authentic, but only the author of the evidence claims that the directory served it."
+            "Every part is authentic, but only the author of the evidence claims that the \
+             directory served it."
         }
     }
 }

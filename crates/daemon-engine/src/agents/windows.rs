@@ -312,7 +312,8 @@ pub(crate) fn take_lines(
     lines.append(&mut window.answer_lines);
     if let Some((request, _)) = window.late_answer.take() {
         lines.push(format!(
-            "Messaging: your answer in the form changed nothing, because the request no longer waited here. If you allowed it elsewhere, `messaging deny {}` takes that back.",
+            "Messaging: your answer in the form changed nothing, because the request no longer \
+             waited here. If you allowed it elsewhere, `messaging deny {}` takes that back.",
             short_id(&request)
         ));
     }
@@ -345,7 +346,8 @@ fn describe_requests(requests: &[&OpenExchange], window: &SessionRow) -> String 
         format!("{subject} for you. Run `messaging answer{id}` in a terminal.")
     } else if requests.iter().any(|request| request.answerable) {
         format!(
-            "{subject} for this agent. In a terminal, run `messaging answer{id}`, or `messaging allow{id}` to let the agent answer."
+            "{subject} for this agent. In a terminal, run `messaging answer{id}`, or `messaging \
+             allow{id}` to let the agent answer."
         )
     } else {
         format!("{subject} for this agent. Run `messaging allow{id}` in a terminal.")
@@ -371,7 +373,8 @@ fn take_follow_up_lines(
         window.follow_ups.insert(item.id);
         if !announced.contains(&item.id) {
             lines.push(format!(
-                "Messaging: {} sent a follow-up ({} more allowed). To end the conversation, run `messaging deny {}`.",
+                "Messaging: {} sent a follow-up ({} more allowed). To end the conversation, run \
+                 `messaging deny {}`.",
                 verified_name(&engine.realm, &item.from_person),
                 allowed.follow_ups,
                 short_id(&allowed.request),

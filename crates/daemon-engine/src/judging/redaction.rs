@@ -99,7 +99,12 @@ pub(crate) fn redact_request(tx: &mut StoreTx<'_>, id: &Ulid) -> CallResult<()> 
         .ok_or_else(|| refusal("the judge proposed no redactions for that request"))?;
 
     let (_, payload) = held::contents(tx, &row)?.ok_or(StoreError::Corrupt)?;
-    let redacted = JudgeRedactions(passages).apply(&payload).ok_or_else(|| refusal("a passage is not in the text, or is also in a file, a link or data; the request still waits"))?;
+    let redacted = JudgeRedactions(passages).apply(&payload).ok_or_else(|| {
+        refusal(
+            "a passage is not in the text, or is also in a file, a link or data; the request \
+             still waits",
+        )
+    })?;
     Ok(held::set_payload(tx, &row, &redacted)?)
 }
 

@@ -186,12 +186,19 @@ pub(crate) fn on_entry_applied(
     let (source, text) = match entry.op() {
         Op::InviteRedeem { member, .. } if is_from_absence => (
             format!("lost_join_{}", entry.seq()),
-            format!("Your relay had no record that {0}@{1} joined the team, and has taken it from a member. Unless you expected that, run `messaging team remove {0}@{1}`.", member.person, member.label),
+            format!(
+                "Your relay had no record that {0}@{1} joined the team, and has taken it from a \
+                 member. Unless you expected that, run `messaging team remove {0}@{1}`.",
+                member.person, member.label
+            ),
         ),
         _ if (is_from_absence || is_forgotten) && !wait.is_some_and(|wait| wait.is_explained) => (
             format!("restored_{}", engine.facts.started.wall.0),
-            "This computer seems to have been restored from an older copy, because the members knew changes to the team that it lacked. \
-            Later messages, blocks and removals may be missing. Check `messaging grant list`, `messaging device approver list` and `messaging web list`.".to_owned(),
+            "This computer seems to have been restored from an older copy, because the members \
+             knew changes to the team that it lacked. Later messages, blocks and removals may be \
+             missing. Check `messaging grant list`, `messaging device approver list` and \
+             `messaging web list`."
+                .to_owned(),
         ),
         _ => return Ok(()),
     };

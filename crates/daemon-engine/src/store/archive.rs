@@ -131,7 +131,10 @@ fn shorten_period(
     let (start, end) = period.into_inner();
     let order = if newest_first { "DESC" } else { "ASC" };
     let cut = view.row(
-        &format!("SELECT {at} FROM {name} WHERE {at} BETWEEN ?1 AND ?2 ORDER BY {at} {order} LIMIT 1 OFFSET ?3"),
+        &format!(
+            "SELECT {at} FROM {name} WHERE {at} BETWEEN ?1 AND ?2 ORDER BY {at} {order} LIMIT 1 \
+             OFFSET ?3"
+        ),
         params![start, end, i64::try_from(row_count).unwrap_or(i64::MAX)],
         |row| row.get(0),
     )?;
@@ -173,8 +176,10 @@ fn cursors_in_table(
 
     view.rows(
         &format!(
-            "SELECT {at}, id FROM {from_clause} {at} BETWEEN ?1 AND ?10 AND {more} AND {cursor_condition}
-               AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL OR {label} = ?4)
+            "SELECT {at}, id FROM {from_clause} {at} BETWEEN ?1 AND ?10 AND {more} AND \
+             {cursor_condition}
+               AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL \
+             OR {label} = ?4)
              ORDER BY {at} {order}, id {order} LIMIT ?7"
         ),
         params![

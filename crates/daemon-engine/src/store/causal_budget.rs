@@ -48,7 +48,8 @@ pub(crate) fn insert(
     new: &NewMessageChainRecord<'_>,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO ancestry (id, root, context, counts, at) VALUES (?1, ?2, ?3, ?4, ?5) ON CONFLICT DO NOTHING",
+        "INSERT INTO ancestry (id, root, context, counts, at) VALUES (?1, ?2, ?3, ?4, ?5) ON \
+         CONFLICT DO NOTHING",
         params![new.id.as_str(), new.root.as_str(), new.context, new.counts, new.at.as_i64()],
     )?;
     Ok(())
@@ -98,7 +99,8 @@ pub(crate) fn last_shown(
 ) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row(
         "SELECT a.root, a.at FROM inbox AS i JOIN ancestry AS a ON a.id = i.id
-         WHERE i.session_id = ?1 AND i.stage <> 'delivered' AND i.arrived_at > ?2 ORDER BY i.seq DESC LIMIT 1",
+         WHERE i.session_id = ?1 AND i.stage <> 'delivered' AND i.arrived_at > ?2 ORDER BY i.seq \
+         DESC LIMIT 1",
         params![session.0, since.as_i64()],
         read,
     )

@@ -26,8 +26,15 @@ pub(crate) fn record_list(
     for person in list.iter().chain(&record.persons) {
         if list.contains(person) != record.has(person) {
             tx.execute(
-                "INSERT INTO channel_disputes (channel, reporter, person, listed, removed) VALUES (?1, ?2, ?3, ?4, ?5)",
-                params![channel, reporter.as_str(), person.as_str(), list.contains(person), removed.contains(person)],
+                "INSERT INTO channel_disputes (channel, reporter, person, listed, removed) VALUES \
+                 (?1, ?2, ?3, ?4, ?5)",
+                params![
+                    channel,
+                    reporter.as_str(),
+                    person.as_str(),
+                    list.contains(person),
+                    removed.contains(person)
+                ],
             )?;
         }
     }
@@ -49,7 +56,8 @@ pub(crate) fn disputed_removals(
     channel: &Ulid,
 ) -> Result<Vec<PersonId>, StoreError> {
     let sql = "SELECT DISTINCT person FROM channel_disputes WHERE channel = ?1
-                 AND (removed OR person IN (SELECT person FROM channel_removals WHERE channel = ?1)) ORDER BY person";
+                 AND (removed OR person IN (SELECT person FROM channel_removals WHERE channel = \
+               ?1)) ORDER BY person";
     view.rows(sql, params![channel.as_str()], |row| ColumnReader::of(row).parse_text())
 }
 
@@ -59,7 +67,8 @@ pub(super) fn forget_settled(
     record: &ChannelRecord,
 ) -> Result<(), StoreError> {
     let sql = "WITH members AS (SELECT value FROM json_each(?2))
-        DELETE FROM channel_disputes WHERE channel = ?1 AND (listed = (person IN members) OR reporter NOT IN members)";
+        DELETE FROM channel_disputes WHERE channel = ?1 AND (listed = (person IN members) OR \
+               reporter NOT IN members)";
     tx.execute(sql, params![record.id.as_str(), json!(record.persons).to_string()]).map(drop)
 }
 
@@ -94,7 +103,8 @@ pub(crate) fn take_former(
     tx: &mut StoreTx<'_>,
     person: &PersonId,
 ) -> Result<Vec<ChannelName>, StoreError> {
-    let sql = "SELECT local_name FROM former_members JOIN channels ON id = channel WHERE person = ?1 ORDER BY local_name";
+    let sql = "SELECT local_name FROM former_members JOIN channels ON id = channel WHERE person = \
+               ?1 ORDER BY local_name";
     let names = tx.rows(sql, params![person.as_str()], |row| ColumnReader::of(row).parse_text())?;
     tx.execute("DELETE FROM former_members WHERE person = ?1", params![person.as_str()])?;
     Ok(names)

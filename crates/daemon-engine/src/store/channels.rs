@@ -36,7 +36,8 @@ fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channels_left WHERE id = ?1", params![row.record.id.as_str()])?;
     tx.execute(
-        "INSERT INTO channels (id, name, creator, persons, local_name, created_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+        "INSERT INTO channels (id, name, creator, persons, local_name, created_at) VALUES (?1, \
+         ?2, ?3, ?4, ?5, ?6)",
         params![
             row.record.id.as_str(),
             row.record.name.as_str(),
@@ -61,9 +62,11 @@ pub(crate) fn set_persons(
         params![record.id.as_str(), persons_to_json(&record.persons)?],
     )?;
     tx.execute(
-        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = news.id
+        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = \
+         news.id
            AND room_id = ?1 AND person NOT IN (SELECT value FROM json_each(?2)))",
-params![record.id.as_str(), persons_to_json(&record.persons)?])?;
+        params![record.id.as_str(), persons_to_json(&record.persons)?],
+    )?;
     super::channel_members::forget_settled(tx, record)
 }
 
@@ -90,8 +93,17 @@ pub(crate) fn set_chosen_name(
 
 /// Remembers that a channel had its name, among the last 10,000 such names.
 fn retire_name(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    tx.execute("INSERT OR REPLACE INTO former_channel_names SELECT local_name, id FROM channels WHERE id = ?1", params![id.as_str()])?;
-    tx.execute("DELETE FROM former_channel_names WHERE rowid <= (SELECT max(rowid) FROM former_channel_names) - 10000", ()).map(drop)
+    tx.execute(
+        "INSERT OR REPLACE INTO former_channel_names SELECT local_name, id FROM channels WHERE id \
+         = ?1",
+        params![id.as_str()],
+    )?;
+    tx.execute(
+        "DELETE FROM former_channel_names WHERE rowid <= (SELECT max(rowid) FROM \
+         former_channel_names) - 10000",
+        (),
+    )
+    .map(drop)
 }
 
 /// Returns the names that channels other than `id` once had here. A script or an agent may still use them.

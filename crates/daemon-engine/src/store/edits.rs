@@ -44,12 +44,21 @@ pub(crate) fn record(
     for EditedFile { repository, worktree, path, head } in files {
         let head = head.as_ref().map(Printable::as_str);
         tx.execute(
-            "INSERT OR REPLACE INTO edits (key_hash, repository, worktree, path, head, at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
-            params![key_hash, repository.as_str(), worktree.as_str(), path.as_str(), head, now.as_i64()],
+            "INSERT OR REPLACE INTO edits (key_hash, repository, worktree, path, head, at) VALUES \
+             (?1, ?2, ?3, ?4, ?5, ?6)",
+            params![
+                key_hash,
+                repository.as_str(),
+                worktree.as_str(),
+                path.as_str(),
+                head,
+                now.as_i64()
+            ],
         )?;
     }
     let sql = format!(
-        "DELETE FROM edits WHERE id IN (SELECT id FROM edits WHERE key_hash = ?1 ORDER BY id DESC LIMIT -1 OFFSET {MOST_EDITS})"
+        "DELETE FROM edits WHERE id IN (SELECT id FROM edits WHERE key_hash = ?1 ORDER BY id DESC \
+         LIMIT -1 OFFSET {MOST_EDITS})"
     );
     tx.execute(&sql, params![key_hash]).map(drop)
 }
@@ -60,7 +69,8 @@ pub(crate) fn delete(tx: &mut StoreTx<'_>, id: u64) -> Result<(), StoreError> {
 
 /// Deletes the edits of the sessions that have ended or were taken over.
 pub(crate) fn delete_for_ended_sessions(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
-    let sql = "DELETE FROM edits WHERE key_hash NOT IN (SELECT key_hash FROM sessions WHERE closed_at IS NULL)";
+    let sql = "DELETE FROM edits WHERE key_hash NOT IN (SELECT key_hash FROM sessions WHERE \
+               closed_at IS NULL)";
     tx.execute(sql, ()).map(drop)
 }
 
@@ -76,7 +86,8 @@ pub(crate) fn colliding_with(
         Action::Git { .. } => ("worktree", &change.worktree),
     };
     let sql = format!(
-        "{RUNNING} AND sessions.id <> ?1 AND repository = ?2 AND {column} = ?3 ORDER BY edits.id DESC LIMIT {MOST_EDITS}"
+        "{RUNNING} AND sessions.id <> ?1 AND repository = ?2 AND {column} = ?3 ORDER BY edits.id \
+         DESC LIMIT {MOST_EDITS}"
     );
     view.rows(&sql, params![session.0, change.repository.as_str(), value.as_str()], read)
 }
@@ -92,8 +103,10 @@ pub(crate) fn latest(view: &StoreReader<'_>, agent: Option<&str>) -> Result<Vec<
 /// Lists the latest 200 edits of files that another running agent has edited too.
 pub(crate) fn overlapping_edits(view: &StoreReader<'_>) -> Result<Vec<Edit>, StoreError> {
     let sql = format!(
-        "{RUNNING} AND EXISTS (SELECT 1 FROM edits AS other CROSS JOIN sessions AS owner USING (key_hash)
-           WHERE other.repository = edits.repository AND other.path = edits.path AND owner.id <> sessions.id
+        "{RUNNING} AND EXISTS (SELECT 1 FROM edits AS other CROSS JOIN sessions AS owner USING \
+         (key_hash)
+           WHERE other.repository = edits.repository AND other.path = edits.path AND owner.id <> \
+         sessions.id
              AND owner.closed_at IS NULL AND owner.kept_at IS NULL)
          ORDER BY edits.id DESC LIMIT 200"
     );

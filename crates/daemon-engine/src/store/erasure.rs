@@ -28,7 +28,8 @@ pub(crate) fn find(view: &StoreReader<'_>, suffix: &str) -> Result<Vec<FoundMess
     ] {
         let sql = format!(
             "SELECT DISTINCT id, coalesce(substr({text}, 1, 80), '') FROM {table}
-             WHERE id IN (SELECT id FROM {table} WHERE substr(id, -length(?1)) = ?1) AND {condition} LIMIT {MAX_FOUND}"
+             WHERE id IN (SELECT id FROM {table} WHERE substr(id, -length(?1)) = ?1) AND \
+             {condition} LIMIT {MAX_FOUND}"
         );
         let mut rows = view.rows(&sql, params![suffix], |row| {
             let mut columns = ColumnReader::of(row);
@@ -91,12 +92,18 @@ pub(crate) fn erase_sent(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreErr
 
 /// Removes the record of an ended task, without its messages.
 pub(crate) fn erase_task(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    erase(tx, id, &[
-        "DELETE FROM tasks WHERE id = ?1
-           AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
-        "DELETE FROM notices WHERE id = 't_' || ?1 OR id BETWEEN 'q_' || ?1 AND 'q_' || ?1 || '~'",
-        "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",
-    ])
+    erase(
+        tx,
+        id,
+        &[
+            "DELETE FROM tasks WHERE id = ?1
+           AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
+             'TASK_STATE_REJECTED')",
+            "DELETE FROM notices WHERE id = 't_' || ?1 OR id BETWEEN 'q_' || ?1 AND 'q_' || ?1 || \
+             '~'",
+            "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",
+        ],
+    )
 }
 
 /// Lists a task's request and follow-ups.
@@ -104,7 +111,8 @@ pub(crate) fn messages_of_task(
     view: &StoreReader<'_>,
     task: &Ulid,
 ) -> Result<Vec<Ulid>, StoreError> {
-    let sql = "SELECT id FROM inbox WHERE task_id = ?1 UNION SELECT id FROM sent WHERE task_id = ?1 AND type = 'message'";
+    let sql = "SELECT id FROM inbox WHERE task_id = ?1 UNION SELECT id FROM sent WHERE task_id = \
+               ?1 AND type = 'message'";
     view.rows(sql, params![task.as_str()], |row| ColumnReader::of(row).parse_text())
 }
 

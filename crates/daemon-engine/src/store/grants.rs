@@ -53,7 +53,8 @@ pub(crate) fn unwarned_trust_grants(
     view: &StoreReader<'_>,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     view.rows(
-        "SELECT grant FROM grants WHERE warned IS NOT gid AND json_extract(grant, '$.trustedUntil') IS NOT NULL",
+        "SELECT grant FROM grants WHERE warned IS NOT gid AND json_extract(grant, \
+         '$.trustedUntil') IS NOT NULL",
         (),
         read,
     )
@@ -91,7 +92,8 @@ pub(crate) fn channel_grants_for_person(
     person: &PersonId,
 ) -> Result<Vec<VerifiedGrant>, StoreError> {
     let rows = view.rows(
-        "SELECT c.persons, g.grant FROM grants AS g JOIN channels AS c ON g.subject = 'channel:' || c.id",
+        "SELECT c.persons, g.grant FROM grants AS g JOIN channels AS c ON g.subject = 'channel:' \
+         || c.id",
         (),
         |row| {
             let mut columns = ColumnReader::of(row);
@@ -112,7 +114,8 @@ pub(crate) fn count(view: &StoreReader<'_>) -> Result<u64, StoreError> {
 pub(crate) fn put(tx: &mut StoreTx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grants (subject, grant, ts, gid, by_device) VALUES (?1, ?2, ?3, ?4, ?5)
-         ON CONFLICT (subject) DO UPDATE SET grant = excluded.grant, ts = excluded.ts, gid = excluded.gid,
+         ON CONFLICT (subject) DO UPDATE SET grant = excluded.grant, ts = excluded.ts, gid = \
+         excluded.gid,
            by_device = excluded.by_device, again = 0",
         params![
             subject_key(&grant.subject),
@@ -144,7 +147,8 @@ pub(crate) fn add_to_review(
     let levels = serde_json::to_string(&lapsed.said).map_err(|_| StoreError::Other)?;
     tx.execute(
         "INSERT INTO grant_review (subject, levels, lapsed_at) VALUES (?1, ?2, ?3)
-         ON CONFLICT (subject) DO UPDATE SET levels = excluded.levels, lapsed_at = excluded.lapsed_at",
+         ON CONFLICT (subject) DO UPDATE SET levels = excluded.levels, lapsed_at = \
+         excluded.lapsed_at",
         params![subject_key(&lapsed.subject), levels, lapsed.at.as_i64()],
     )?;
     Ok(())

@@ -83,7 +83,8 @@ pub(crate) fn insert(
     question: &str,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO judging (id, side, device, waits, bytes, question) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+        "INSERT INTO judging (id, side, device, waits, bytes, question) VALUES (?1, ?2, ?3, ?4, \
+         ?5, ?6)",
         params![
             case.id.as_str(),
             case.side.as_str(),

@@ -37,7 +37,8 @@ impl MailTable {
         match self {
             Self::Inbox => "from_person, octet_length(message), arrived_at",
             Self::Sent => {
-                "to_person, coalesce((SELECT octet_length(message) FROM sent_text WHERE sent_text.id = sent.id), 0), ts"
+                "to_person, coalesce((SELECT octet_length(message) FROM sent_text WHERE \
+                 sent_text.id = sent.id), 0), ts"
             }
             Self::Tasks => "peer_person, bytes, updated_at",
         }
@@ -56,23 +57,55 @@ pub(super) fn expire(
 ) -> Result<usize, StoreError> {
     let mut count = 0;
     for (table, days, keeps, condition) in [
-        (MailTable::Inbox, config.read_days, config.keeps_read, "stage = 'read' AND read_at <= ?1 AND withheld IS NULL"),
-        (MailTable::Inbox, config.orphaned_days, config.keeps_read && config.keeps_orphaned, "stage <> 'read' AND withheld IS NULL AND session_id IN (SELECT id FROM sessions WHERE closed_at <= ?1)"),
-        (MailTable::Sent, config.sent_days, config.keeps_sent, "type = 'message' AND coalesce(settled_at, exp) <= ?1"),
-        (MailTable::Sent, config.sent_days, false, "type <> 'message' AND coalesce(settled_at, exp) <= ?1"),
-        (MailTable::Tasks, config.task_days, config.keeps_tasks, "updated_at <= ?1
-               AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')"),
+        (
+            MailTable::Inbox,
+            config.read_days,
+            config.keeps_read,
+            "stage = 'read' AND read_at <= ?1 AND withheld IS NULL",
+        ),
+        (
+            MailTable::Inbox,
+            config.orphaned_days,
+            config.keeps_read && config.keeps_orphaned,
+            "stage <> 'read' AND withheld IS NULL AND session_id IN (SELECT id FROM sessions \
+             WHERE closed_at <= ?1)",
+        ),
+        (
+            MailTable::Sent,
+            config.sent_days,
+            config.keeps_sent,
+            "type = 'message' AND coalesce(settled_at, exp) <= ?1",
+        ),
+        (
+            MailTable::Sent,
+            config.sent_days,
+            false,
+            "type <> 'message' AND coalesce(settled_at, exp) <= ?1",
+        ),
+        (
+            MailTable::Tasks,
+            config.task_days,
+            config.keeps_tasks,
+            "updated_at <= ?1
+               AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
+             'TASK_STATE_REJECTED')",
+        ),
     ] {
         let name = table.name();
         let sql = format!(
             "SELECT rowid, id, {} FROM {name} WHERE {condition}
-               AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND kept_mail.id = {name}.id)) LIMIT ?3",
+               AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND \
+             kept_mail.id = {name}.id)) LIMIT ?3",
             table.columns()
         );
         let before = now.minus(u64::from(days) * 86_400_000);
         let rows = tx.rows(&sql, params![before.as_i64(), keeps, limit], |row| {
             let mut columns = ColumnReader::of(row);
-            Ok((columns.row_id()?, columns.text()?.parse::<Ulid>().ok(), columns.text()?.parse::<PersonId>().ok()))
+            Ok((
+                columns.row_id()?,
+                columns.text()?.parse::<Ulid>().ok(),
+                columns.text()?.parse::<PersonId>().ok(),
+            ))
         })?;
         count += rows.len();
 
@@ -84,7 +117,9 @@ pub(super) fn expire(
                 }
                 None => match (table, id) {
                     (MailTable::Sent, Some(id)) => sent::delete(tx, &id)?,
-                    _ => tx.execute(&format!("DELETE FROM {name} WHERE rowid = ?1"), [rowid]).map(drop)?,
+                    _ => tx
+                        .execute(&format!("DELETE FROM {name} WHERE rowid = ?1"), [rowid])
+                        .map(drop)?,
                 },
             }
         }
@@ -118,7 +153,8 @@ fn keep(tx: &mut StoreTx<'_>, table: MailTable, rowid: i64, now: Ms) -> Result<(
         }
         MailTable::Sent => return Ok(()),
         MailTable::Tasks => {
-            "DELETE FROM workers WHERE task = (SELECT id FROM tasks WHERE rowid = ?1 AND role = 'executor')"
+            "DELETE FROM workers WHERE task = (SELECT id FROM tasks WHERE rowid = ?1 AND role = \
+             'executor')"
         }
     };
     tx.execute(sql, [rowid]).map(drop)
@@ -127,7 +163,13 @@ fn keep(tx: &mut StoreTx<'_>, table: MailTable, rowid: i64, now: Ms) -> Result<(
 /// Forgets the entries whose row was deleted.
 pub(super) fn prune(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     for name in MailTable::ALL.map(MailTable::name) {
-        tx.execute(&format!("DELETE FROM kept_mail WHERE source = '{name}' AND id NOT IN (SELECT id FROM {name})"), ())?;
+        tx.execute(
+            &format!(
+                "DELETE FROM kept_mail WHERE source = '{name}' AND id NOT IN (SELECT id FROM \
+                 {name})"
+            ),
+            (),
+        )?;
     }
     Ok(())
 }

@@ -100,7 +100,8 @@ pub const SNAPSHOT_EDITS: [&str; 5] = [
     "UPDATE history_links SET choice = 'restored' WHERE choice = 'linked'",
     "DELETE FROM stopped_calls",
     "DELETE FROM kv WHERE key IN ('wake.pending', 'approvals.always')",
-    "UPDATE OR REPLACE kv SET key = 'snapshot.' || key WHERE key IN ('approvals.approvers', 'web.browsers')",
+    "UPDATE OR REPLACE kv SET key = 'snapshot.' || key WHERE key IN ('approvals.approvers', \
+     'web.browsers')",
     "INSERT OR REPLACE INTO kv (key, value) VALUES ('snapshot', '')",
 ];
 
@@ -123,7 +124,8 @@ pub(crate) fn get(view: &StoreReader<'_>, key: &str) -> Result<Option<String>, S
 /// Sets `key`.
 pub(crate) fn set(tx: &mut StoreTx<'_>, key: &str, value: &str) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO kv (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET value = excluded.value",
+        "INSERT INTO kv (key, value) VALUES (?1, ?2) ON CONFLICT (key) DO UPDATE SET value = \
+         excluded.value",
         params![key, value],
     )?;
     Ok(())

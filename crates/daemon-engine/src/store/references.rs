@@ -29,7 +29,8 @@ pub(crate) fn move_to_successor(
     )?;
     tx.execute("UPDATE held SET device = ?2 WHERE device = ?1", params![old_device, new_device])?;
     tx.execute(
-        "UPDATE tasks SET peer_device = ?2, peer_label = coalesce(?3, peer_label) WHERE peer_device = ?1",
+        "UPDATE tasks SET peer_device = ?2, peer_label = coalesce(?3, peer_label) WHERE \
+         peer_device = ?1",
         params![old_device, new_device, label.map(Label::as_str)],
     )?;
     Ok(())

@@ -27,7 +27,8 @@ pub(crate) fn mark(
     until: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO seen (device, id, until) VALUES (?1, ?2, ?3) ON CONFLICT (device, id) DO NOTHING",
+        "INSERT INTO seen (device, id, until) VALUES (?1, ?2, ?3) ON CONFLICT (device, id) DO \
+         NOTHING",
         params![device.as_str(), id.as_str(), until.as_i64()],
     )?;
     Ok(())
@@ -37,7 +38,8 @@ pub(crate) fn mark(
 /// there may be more.
 pub(crate) fn delete_expired(tx: &mut StoreTx<'_>, now: Ms) -> Result<bool, StoreError> {
     let rows = tx.execute(
-        "DELETE FROM seen WHERE (device, id) IN (SELECT device, id FROM seen WHERE until <= ?1 LIMIT ?2)",
+        "DELETE FROM seen WHERE (device, id) IN (SELECT device, id FROM seen WHERE until <= ?1 \
+         LIMIT ?2)",
         params![now.as_i64(), AT_ONCE],
     )?;
     Ok(rows >= AT_ONCE as usize)

@@ -99,7 +99,8 @@ pub(crate) fn insert(
 /// Deletes the suggestions of agents that have ended.
 pub(crate) fn forget_gone(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute(
-        "DELETE FROM suggestions WHERE agent NOT IN (SELECT name FROM sessions WHERE closed_at IS NULL)",
+        "DELETE FROM suggestions WHERE agent NOT IN (SELECT name FROM sessions WHERE closed_at IS \
+         NULL)",
         (),
     )?;
     Ok(())

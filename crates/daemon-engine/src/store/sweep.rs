@@ -50,11 +50,13 @@ pub(crate) fn run(
             "DELETE FROM channels_left WHERE rowid IN (
                SELECT rowid FROM channels_left WHERE until <= ?1
                AND rowid <= (SELECT max(rowid) FROM channels_left) - 10000 AND NOT EXISTS (
-                 SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id) LIMIT ?2)",
+                 SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id) \
+             LIMIT ?2)",
             now,
         ),
         (
-            "DELETE FROM notices WHERE seq IN (SELECT seq FROM notices WHERE acked_at <= ?1 LIMIT ?2)",
+            "DELETE FROM notices WHERE seq IN (SELECT seq FROM notices WHERE acked_at <= ?1 LIMIT \
+             ?2)",
             cutoff_for_days(keep.read_days),
         ),
         (
@@ -67,11 +69,13 @@ pub(crate) fn run(
             now,
         ),
         (
-            "DELETE FROM stopped_calls WHERE rowid IN (SELECT rowid FROM stopped_calls WHERE exp <= ?1 LIMIT ?2)",
+            "DELETE FROM stopped_calls WHERE rowid IN (SELECT rowid FROM stopped_calls WHERE exp \
+             <= ?1 LIMIT ?2)",
             now,
         ),
         (
-            "DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones WHERE until <= ?1 LIMIT ?2)",
+            "DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones \
+             WHERE until <= ?1 LIMIT ?2)",
             now,
         ),
         (
@@ -175,7 +179,8 @@ mod tests {
 
     fn fill(store: &SqlStore, sql: &str) {
         let rows = format!(
-            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200) {sql} FROM n"
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200) {sql} \
+             FROM n"
         );
         store.write(|tx| tx.execute(&rows, ())).unwrap();
     }
@@ -193,23 +198,24 @@ mod tests {
             ("idempotency", "INSERT INTO idempotency SELECT 's', i, 'h', '{}', 1"),
             (
                 "inbox",
-                "INSERT INTO inbox (id, from_device, from_person, from_label, session_id, session_name, kind, message_id,
-                   context_id, preview, attachments, wake, stage, bytes, ts, arrived_at, read_at, exp, message)
-                 SELECT i, 'd', 'p', 'l', 1, 's', 'message', i, i, '', 0, 0, 'read', 1, 1, 1, 1, 1, '{}'",
+                "INSERT INTO inbox (id, from_device, from_person, from_label, session_id, \
+                 session_name, kind, message_id,
+                   context_id, preview, attachments, wake, stage, bytes, ts, arrived_at, read_at, \
+                 exp, message)
+                 SELECT i, 'd', 'p', 'l', 1, 's', 'message', i, i, '', 0, 0, 'read', 1, 1, 1, 1, \
+                 1, '{}'",
             ),
             (
                 "sent",
-                "INSERT INTO sent (id, to_person, to_device, to_label, type, message_id, context_id, stage, history, ts, exp,
+                "INSERT INTO sent (id, to_person, to_device, to_label, type, message_id, \
+                 context_id, stage, history, ts, exp,
                    settled_at) SELECT i, 'p', 'd', 'l', 'message', i, i, 'read', '[]', 1, 1, 1",
             ),
             ("sent_text", "INSERT INTO sent_text SELECT i, '{}'"),
             ("notices", "INSERT INTO notices (id, category, at) SELECT i, 'alert', 1"),
             ("spent", "INSERT INTO spent SELECT i, 1"),
             ("ancestry", "INSERT INTO ancestry SELECT i, i, NULL, 1, 1"),
-            (
-                "contact_requests",
-                "INSERT INTO contact_requests SELECT 'd', i, i, '{}', '{}', 1, 1",
-            ),
+            ("contact_requests", "INSERT INTO contact_requests SELECT 'd', i, i, '{}', '{}', 1, 1"),
         ] {
             let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
             fill(&store, sql);

@@ -39,7 +39,8 @@ pub(crate) fn put(
     author: &PersonId,
     tombstone: Tombstone,
 ) -> Result<(), StoreError> {
-    let sql = "INSERT OR REPLACE INTO tombstones (id, person, kind) VALUES (?1, ?2, iif(?3, 'deleted', 'withdrawn'))";
+    let sql = "INSERT OR REPLACE INTO tombstones (id, person, kind) VALUES (?1, ?2, iif(?3, \
+               'deleted', 'withdrawn'))";
     tx.execute(sql, params![id.as_str(), author.as_str(), tombstone == Tombstone::Deleted])
         .map(drop)
 }
@@ -57,9 +58,11 @@ pub(crate) fn put_unknown(
     )?;
     tx.execute(
         "DELETE FROM tombstones WHERE person = ?1 AND id IN (
-           SELECT id FROM tombstones WHERE person = ?1 AND kind = 'unknown' ORDER BY until DESC LIMIT -1 OFFSET ?2)",
+           SELECT id FROM tombstones WHERE person = ?1 AND kind = 'unknown' ORDER BY until DESC \
+         LIMIT -1 OFFSET ?2)",
         params![author.as_str(), MAX_UNKNOWN],
-    ).map(drop)
+    )
+    .map(drop)
 }
 
 /// Lets the messages return that only a limit has deleted.

@@ -73,9 +73,20 @@ pub(crate) fn put(
     content: Option<&str>,
 ) -> Result<(), StoreError> {
     tx.execute(
-        &format!("INSERT OR REPLACE INTO unconfirmed ({COLUMNS}, state, tried_at, content) VALUES (?1, ?2, ?3, ?4, ?5, 'queued', ?4, ?6)"),
-        params![row.envelope.as_str(), row.device.as_str(), row.kind.as_str(), row.made_at.as_i64(), to_db_integer(row.tries), content],
-    ).map(drop)
+        &format!(
+            "INSERT OR REPLACE INTO unconfirmed ({COLUMNS}, state, tried_at, content) VALUES (?1, \
+             ?2, ?3, ?4, ?5, 'queued', ?4, ?6)"
+        ),
+        params![
+            row.envelope.as_str(),
+            row.device.as_str(),
+            row.kind.as_str(),
+            row.made_at.as_i64(),
+            to_db_integer(row.tries),
+            content
+        ],
+    )
+    .map(drop)
 }
 
 /// Keeps a queued envelope as it is, if it carries mail, a task's update or a contact request.
@@ -123,7 +134,8 @@ pub(crate) fn mark_missed(
     active_at: Ms,
 ) -> Result<bool, StoreError> {
     let sql = "UPDATE unconfirmed SET state = 'missed'
-               WHERE device = ?1 AND state = 'relayed' AND kind IN ('chat', 'change', 'sealed') AND tried_at < ?2";
+               WHERE device = ?1 AND state = 'relayed' AND kind IN ('chat', 'change', 'sealed') \
+               AND tried_at < ?2";
     Ok(tx.execute(sql, params![device.as_str(), active_at.as_i64()])? > 0)
 }
 
@@ -137,12 +149,17 @@ pub(crate) fn mark_expired(
     expired_at: Ms,
 ) -> Result<(), StoreError> {
     for sql in [
-        "DELETE FROM unconfirmed WHERE device = ?1 AND state IN ('queued', 'relayed') AND kind = 'sealed' AND tried_at < ?2",
-        "UPDATE unconfirmed SET state = 'missed' WHERE device = ?1 AND state = 'relayed' AND kind = 'change' AND tried_at < ?2",
+        "DELETE FROM unconfirmed WHERE device = ?1 AND state IN ('queued', 'relayed') AND kind = \
+         'sealed' AND tried_at < ?2",
+        "UPDATE unconfirmed SET state = 'missed' WHERE device = ?1 AND state = 'relayed' AND kind \
+         = 'change' AND tried_at < ?2",
         "UPDATE unconfirmed SET state = 'missed' WHERE rowid = CASE
-           WHEN (SELECT max(tried_at) FROM unconfirmed WHERE device = ?1 AND state = 'relayed' AND kind = 'chat') < ?2
-            AND NOT EXISTS (SELECT 1 FROM unconfirmed WHERE device = ?1 AND state = 'queued' AND kind = 'chat')
-           THEN (SELECT rowid FROM unconfirmed WHERE device = ?1 AND kind = 'chat' ORDER BY tries = 0, made_at LIMIT 1) END",
+           WHEN (SELECT max(tried_at) FROM unconfirmed WHERE device = ?1 AND state = 'relayed' AND \
+         kind = 'chat') < ?2
+            AND NOT EXISTS (SELECT 1 FROM unconfirmed WHERE device = ?1 AND state = 'queued' AND \
+         kind = 'chat')
+           THEN (SELECT rowid FROM unconfirmed WHERE device = ?1 AND kind = 'chat' ORDER BY tries \
+         = 0, made_at LIMIT 1) END",
     ] {
         tx.execute(sql, params![device.as_str(), expired_at.as_i64()])?;
     }
@@ -156,7 +173,8 @@ pub(crate) fn next_due(
     rekeyed_at: Ms,
     now: Ms,
 ) -> Result<Option<UnconfirmedRow>, StoreError> {
-    let unanswered = "unconfirmed INDEXED BY unconfirmed_retried WHERE device = ?1 AND tries > 0 AND state <> 'refused'";
+    let unanswered = "unconfirmed INDEXED BY unconfirmed_retried WHERE device = ?1 AND tries > 0 \
+                      AND state <> 'refused'";
     // A lost receipt of a sealed envelope is never repeated, so those must not use up the limit for a week.
     let sql =
         format!("SELECT count(*) FROM {unanswered} AND (kind <> 'sealed' OR state <> 'missed')");
@@ -169,7 +187,8 @@ pub(crate) fn next_due(
     };
     let sql = format!(
         "SELECT {COLUMNS} FROM {rows} AND state IN ('missed', 'refused')
-           AND ({DUE_AT} <= ?3 OR (state = 'refused' AND tried_at <= ?2 AND ?2 < ?3)) ORDER BY made_at, rowid LIMIT 1"
+           AND ({DUE_AT} <= ?3 OR (state = 'refused' AND tried_at <= ?2 AND ?2 < ?3)) ORDER BY \
+         made_at, rowid LIMIT 1"
     );
     view.row(&sql, params![device.as_str(), rekeyed_at.as_i64(), now.as_i64()], read)
 }
@@ -177,7 +196,8 @@ pub(crate) fn next_due(
 /// Lists the sealed envelopes that may still wait at the relay, newest first.
 pub(crate) fn sealed_at_relay(view: &StoreReader<'_>) -> Result<Vec<UnconfirmedRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM unconfirmed WHERE kind = 'sealed' AND state IN ('relayed', 'missed')
+        "SELECT {COLUMNS} FROM unconfirmed WHERE kind = 'sealed' AND state IN ('relayed', \
+         'missed')
          ORDER BY made_at DESC, rowid DESC"
     );
     view.rows(&sql, (), read)
@@ -186,7 +206,8 @@ pub(crate) fn sealed_at_relay(view: &StoreReader<'_>) -> Result<Vec<UnconfirmedR
 /// Lists the devices that have rows, without reading all of them.
 pub(crate) fn devices(view: &StoreReader<'_>) -> Result<Vec<MachineId>, StoreError> {
     let sql = "WITH RECURSIVE found(id) AS (SELECT min(device) FROM unconfirmed
-                 UNION ALL SELECT (SELECT min(device) FROM unconfirmed WHERE device > id) FROM found WHERE id IS NOT NULL)
+                 UNION ALL SELECT (SELECT min(device) FROM unconfirmed WHERE device > id) FROM \
+               found WHERE id IS NOT NULL)
                SELECT id FROM found WHERE id IS NOT NULL";
     view.rows(sql, (), |row| ColumnReader::of(row).parse_text())
 }
@@ -215,7 +236,8 @@ pub(crate) fn clear(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
 pub(crate) fn adopt_older(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let sql = format!(
         "INSERT OR IGNORE INTO unconfirmed ({COLUMNS}, state, tried_at, content)
-         SELECT envelope_id, device, 'change', made_at, 0, iif(rejected, 'refused', 'relayed'), sent_at, json_object('conv', json(conv))
+         SELECT envelope_id, device, 'change', made_at, 0, iif(rejected, 'refused', 'relayed'), \
+         sent_at, json_object('conv', json(conv))
          FROM channel_changes"
     );
     tx.execute(&sql, ())?;
@@ -223,5 +245,10 @@ pub(crate) fn adopt_older(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
         "DELETE FROM channel_changes WHERE envelope_id IN (SELECT envelope_id FROM unconfirmed)",
         (),
     )?;
-    tx.execute("UPDATE unconfirmed SET state = 'relayed' WHERE state = 'queued' AND envelope_id NOT IN (SELECT id FROM outbox)", ()).map(drop)
+    tx.execute(
+        "UPDATE unconfirmed SET state = 'relayed' WHERE state = 'queued' AND envelope_id NOT IN \
+         (SELECT id FROM outbox)",
+        (),
+    )
+    .map(drop)
 }

@@ -40,8 +40,8 @@ pub(crate) struct WorkerRow {
     pub(crate) stoppable: Option<bool>,
 }
 
-const SELECT: &str =
-    "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
+const SELECT: &str = "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, \
+                      harness, cwd, branch,
   keeper, started_at, command, conversation, stopping, result, stoppable FROM workers";
 
 fn read(row: &Row<'_>) -> ColumnResult<WorkerRow> {
@@ -76,8 +76,10 @@ fn process_to_json(process: Option<ProcessId>) -> Option<String> {
 /// Adds a worker that has not started yet.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
-           keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
+        "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, \
+         harness, cwd, branch,
+           keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, \
+         ?12, ?13)",
         params![
             row.session.0,
             row.keeper_hash,
@@ -101,9 +103,17 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreE
 pub(crate) fn update(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     let result = row.result.as_ref().map(|result| json!(result).to_string());
     tx.execute(
-        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = ?6,
+        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = \
+         ?6,
            tail = iif(?5 IS NULL, tail, '') WHERE session_id = ?1",
-        params![row.session.0, process_to_json(row.command), row.conversation, row.stopping, result, row.branch],
+        params![
+            row.session.0,
+            process_to_json(row.command),
+            row.conversation,
+            row.stopping,
+            result,
+            row.branch
+        ],
     )
     .map(drop)
 }
@@ -120,7 +130,8 @@ pub(crate) fn set_observed(
     session: SessionId,
     observed: &Observed,
 ) -> Result<(), StoreError> {
-    let sql = "UPDATE workers SET result = json_set(result, '$.observed', json(?2)) WHERE session_id = ?1";
+    let sql = "UPDATE workers SET result = json_set(result, '$.observed', json(?2)) WHERE \
+               session_id = ?1";
     tx.execute(sql, params![session.0, json!(observed).to_string()]).map(drop)
 }
 
@@ -166,9 +177,13 @@ pub(crate) fn running(view: &StoreReader<'_>) -> Result<Vec<WorkerRow>, StoreErr
 
 /// Lists the running workers and the latest 100 that have a branch, oldest first.
 pub(crate) fn running_or_with_branch(view: &StoreReader<'_>) -> Result<Vec<WorkerRow>, StoreError> {
-    let latest_with_branch_sql = "SELECT session_id FROM workers WHERE branch IS NOT NULL ORDER BY session_id DESC LIMIT 100";
+    let latest_with_branch_sql = "SELECT session_id FROM workers WHERE branch IS NOT NULL ORDER \
+                                  BY session_id DESC LIMIT 100";
     view.rows(
-        &format!("{SELECT} WHERE result IS NULL OR session_id IN ({latest_with_branch_sql}) ORDER BY session_id"),
+        &format!(
+            "{SELECT} WHERE result IS NULL OR session_id IN ({latest_with_branch_sql}) ORDER BY \
+             session_id"
+        ),
         (),
         read,
     )
@@ -203,7 +218,8 @@ pub(crate) fn sessions(
     name: Option<&SessionName>,
 ) -> Result<Vec<SessionId>, StoreError> {
     view.rows(
-        "SELECT id FROM workers JOIN sessions ON id = session_id WHERE ?1 IS NULL OR name = ?1 ORDER BY id DESC",
+        "SELECT id FROM workers JOIN sessions ON id = session_id WHERE ?1 IS NULL OR name = ?1 \
+         ORDER BY id DESC",
         params![name.map(SessionName::as_str)],
         |row| ColumnReader::of(row).row_id().map(SessionId),
     )
@@ -239,7 +255,8 @@ pub(crate) fn unread_parent_messages(
     session: SessionId,
 ) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
-        "SELECT id FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND relation = 'parent' ORDER BY seq",
+        "SELECT id FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND relation = \
+         'parent' ORDER BY seq",
         params![session.0],
         |row| ColumnReader::of(row).parse_text(),
     )
@@ -255,9 +272,12 @@ pub(crate) fn has_news(
     let news_row = view.row(
         "SELECT 1 FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed
            AND (relation = 'child' OR from_device = ?2
-             AND from_agent IN (SELECT name FROM sessions WHERE agent = 'cli' AND closed_at IS NULL))
-         UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task AND role = 'requester'
-           WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> 'TASK_STATE_WORKING'",
+             AND from_agent IN (SELECT name FROM sessions WHERE agent = 'cli' AND closed_at IS \
+         NULL))
+         UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task \
+         AND role = 'requester'
+           WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> \
+         'TASK_STATE_WORKING'",
         params![session.0, own.map(MachineId::as_str)],
         |_| Ok(()),
     )?;

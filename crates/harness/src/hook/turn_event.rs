@@ -268,8 +268,8 @@ impl HookHandler<'_> {
         // Stay silent if no daemon ever ran in this home, because the person does not use
         // messaging.
         (is_fresh_start && is_down && self.place.folder().exists()).then_some(
-            "Messaging is set up but its daemon is not running, so nobody can reach you. Your person can start \
-             it with `messaging daemon start`.",
+            "Messaging is set up but its daemon is not running, so nobody can reach you. Your \
+             person can start it with `messaging daemon start`.",
         )
     }
 }

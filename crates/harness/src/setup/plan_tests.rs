@@ -76,9 +76,16 @@ fn want_all(harness: Harness) -> DesiredSetup {
 fn fixture(path: &Path) -> String {
     let name = path.file_name().unwrap().to_str().unwrap();
     match name {
-        "config.toml" => "# mine\nmodel = \"x\"\n\n[mcp_servers.other]\ncommand = \"other\" # theirs\n".into(),
-        "hooks.json" => "{\n\t\"hooks\": {\n\t\t\"Stop\": [{\"hooks\": [{\"type\": \"command\", \"command\": \"say done\"}]}]\n\t}\n}\n".into(),
-        _ => "// mine\n{\n    \"theme\": \"dark\", // of course\n    /* servers */\n    \"mcpServers\": {\"other\": {\"command\": \"x\"}},\n    \"hooks\": {\"Stop\": []},\n    \"last\": [1, 2,],\n}\n".into(),
+        "config.toml" => {
+            "# mine\nmodel = \"x\"\n\n[mcp_servers.other]\ncommand = \"other\" # theirs\n".into()
+        }
+        "hooks.json" => "{\n\t\"hooks\": {\n\t\t\"Stop\": [{\"hooks\": [{\"type\": \"command\", \
+                         \"command\": \"say done\"}]}]\n\t}\n}\n"
+            .into(),
+        _ => "// mine\n{\n    \"theme\": \"dark\", // of course\n    /* servers */\n    \
+              \"mcpServers\": {\"other\": {\"command\": \"x\"}},\n    \"hooks\": {\"Stop\": \
+              []},\n    \"last\": [1, 2,],\n}\n"
+            .into(),
     }
 }
 
@@ -416,7 +423,11 @@ fn foreign_server_with_the_same_name_is_left_alone() {
 fn user_additions_to_our_entry_are_kept() {
     let machine = SetupPlanFixture::new();
     let path = machine.places.config.join("opencode/opencode.json");
-    machine.write(&path, "{\"mcp\": {\"messaging\": {\"type\": \"local\", \"command\": [\"messaging-mcp\"], \"enabled\": false, \"timeout\": 9}}}");
+    machine.write(
+        &path,
+        "{\"mcp\": {\"messaging\": {\"type\": \"local\", \"command\": [\"messaging-mcp\"], \
+         \"enabled\": false, \"timeout\": 9}}}",
+    );
     machine.set_up(Harness::Opencode, &DesiredSetup { hook: None, ..want(Harness::Opencode) });
     let entry = json!({"type": "local", "command": ["/usr/bin/messaging-mcp"], "enabled": false, "timeout": 9});
     assert_eq!(json_of(&path)["mcp"]["messaging"], entry);
@@ -439,7 +450,8 @@ fn hooks_of_others_in_one_group_with_ours_stay() {
     assert_eq!(stop[0]["hooks"], json!([{"type": "command", "command": "say hook claude-code"}]));
     assert_eq!(
         stop[1]["hooks"][0]["command"],
-        "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook claude-code --wait-workers 600"
+        "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook claude-code \
+         --wait-workers 600"
     );
     let none = DesiredSetup { hook: None, ..want(Harness::ClaudeCode) };
     machine.plan(Harness::ClaudeCode, &SetupScope::User, Some(&none)).unwrap().apply().unwrap();

@@ -307,14 +307,23 @@ mod tests {
         super::set_server(text, &want, &mut AddedSettingNames::new())
     }
 
-    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\", \"CODEX_HOME\"]\n";
+    const ENV: &str = "env_vars = [\"MESSAGING_HOME\", \"MESSAGING_RUN\", \
+                       \"MESSAGING_DAEMON_UID\", \"MESSAGING_SESSION_NAME\", \
+                       \"MESSAGING_SESSION_TICKET\", \"MESSAGING_WORKER\", \"CODEX_HOME\"]\n";
 
-    const MINE: &str = "# mine\nmodel = \"x\" # best\n\n[mcp_servers.other] # theirs\ncommand = \"o\"\n\n[features]\n# on\nweb = true\n";
+    const MINE: &str = "# mine\nmodel = \"x\" # best\n\n[mcp_servers.other] # theirs\ncommand = \
+                        \"o\"\n\n[features]\n# on\nweb = true\n";
 
     #[test]
     fn a_table_is_added_and_taken_out_again() {
         let made = set(MINE, &server(&["/bin/messaging-mcp", "--name", "x"]), false).unwrap();
-        assert!(made.contains("[mcp_servers.messaging]\ncommand = \"/bin/messaging-mcp\"\nargs = [\"--name\", \"x\"]\n"), "{made}");
+        assert!(
+            made.contains(
+                "[mcp_servers.messaging]\ncommand = \"/bin/messaging-mcp\"\nargs = [\"--name\", \
+                 \"x\"]\n"
+            ),
+            "{made}"
+        );
         for line in MINE.lines() {
             assert!(made.contains(line), "{line}");
         }
@@ -333,7 +342,8 @@ mod tests {
         assert_eq!(
             made,
             format!(
-                "[mcp_servers.messaging]\ncommand = \"messaging-mcp\"\n{ENV}\n[features]\nhooks = true\n"
+                "[mcp_servers.messaging]\ncommand = \"messaging-mcp\"\n{ENV}\n[features]\nhooks = \
+                 true\n"
             )
         );
         let off = "[features]\nhooks = false\n";
@@ -343,12 +353,14 @@ mod tests {
 
     #[test]
     fn an_entry_of_ours_is_brought_up_to_date_and_keeps_its_comments() {
-        let old = "[mcp_servers.messaging]\ncommand = \"messaging-mcp\" # old\nargs = [\"--name\", \"y\"]\nstartup_timeout_sec = 20\n";
+        let old = "[mcp_servers.messaging]\ncommand = \"messaging-mcp\" # old\nargs = \
+                   [\"--name\", \"y\"]\nstartup_timeout_sec = 20\n";
         let new = set(old, &server(&["/opt/messaging-mcp"]), false).unwrap();
         assert_eq!(
             new,
             format!(
-                "[mcp_servers.messaging]\ncommand = \"/opt/messaging-mcp\" # old\nstartup_timeout_sec = 20\n{ENV}"
+                "[mcp_servers.messaging]\ncommand = \"/opt/messaging-mcp\" # \
+                 old\nstartup_timeout_sec = 20\n{ENV}"
             )
         );
     }

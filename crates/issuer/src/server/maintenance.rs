@@ -159,7 +159,12 @@ impl IssuerServerState {
             ),
         ];
         families
-            .map(|(name, kind, help, value)| format!("# HELP issuer_{name} {help}\n# TYPE issuer_{name} {kind}\nissuer_{name} {value}\n"))
+            .map(|(name, kind, help, value)| {
+                format!(
+                    "# HELP issuer_{name} {help}\n# TYPE issuer_{name} {kind}\nissuer_{name} \
+                     {value}\n"
+                )
+            })
             .concat()
     }
 }

@@ -107,7 +107,8 @@ impl WorktreeE2eFixture {
 
     #[track_caller]
     fn assert_nothing_is_left(&self) {
-        let left = self.sh("git for-each-ref 'refs/heads/worker-*'; git worktree list | sed 1d; ls -A . .. | sed -n /messaging-worktrees/p");
+        let left = self.sh("git for-each-ref 'refs/heads/worker-*'; git worktree list | sed 1d; \
+                            ls -A . .. | sed -n /messaging-worktrees/p");
         assert_eq!(left, "");
     }
 }
@@ -120,13 +121,25 @@ fn the_work_reaches_the_persons_branch_however_the_worker_left_it() {
     for (round, (script, commits, branch)) in [
         ("EDIT", 1, "worker-w-"),
         ("EDIT; git commit -qam mine", 1, "worker-w-"),
-        ("git commit -q --allow-empty -m mine; EDIT; touch \"$(git rev-parse --git-dir)/index.lock\"; kill -9 $$", 2, "worker-w-"),
+        (
+            "git commit -q --allow-empty -m mine; EDIT; touch \"$(git rev-parse \
+             --git-dir)/index.lock\"; kill -9 $$",
+            2,
+            "worker-w-",
+        ),
         ("git switch -qc feature; EDIT", 1, "feature"),
         ("git switch -q --detach; EDIT; git commit -qam mine", 1, "worker-w-"),
         ("git symbolic-ref HEAD refs/heads/main; EDIT", 1, "worker-w-"),
-        ("git symbolic-ref HEAD refs/heads/develop; git reset -q --hard; echo 6 > new", 1, "worker-w-"),
+        (
+            "git symbolic-ref HEAD refs/heads/develop; git reset -q --hard; echo 6 > new",
+            1,
+            "worker-w-",
+        ),
         ("rm .git; git init -q; EDIT", 1, "worker-w-"),
-    ].into_iter().enumerate() {
+    ]
+    .into_iter()
+    .enumerate()
+    {
         let before = shop.sh("git rev-parse HEAD");
         let (worker, _) = shop.work("w", &script.replace("EDIT", &format!("echo {round} > a")));
         let observed = &worker["observed"];
@@ -454,9 +467,8 @@ fn diff_matches_the_merge_and_an_interrupted_merge_still_finishes() {
     );
 
     shop.sh("echo 'b filter=f' > .git/info/attributes");
-    shop.sh(
-        "mkfifo ~/gate; git config filter.f.smudge 'test -e .git/index.lock && mkdir ~/once && cat ~/gate > /dev/null; cat'",
-    );
+    shop.sh("mkfifo ~/gate; git config filter.f.smudge 'test -e .git/index.lock && mkdir ~/once \
+             && cat ~/gate > /dev/null; cat'");
     let mut merge =
         shop.command(&["workers", "merge", name, "--yes"]).process_group(0).spawn().unwrap();
     let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();
@@ -515,7 +527,8 @@ fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() 
 fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
     let shop = WorktreeE2eFixture::new();
     shop.sh("echo 'a filter=f' > .gitattributes; git add .; git commit -qm filter
-        git config filter.f.required true; git config filter.f.clean cat; git config filter.f.smudge false");
+        git config filter.f.required true; git config filter.f.clean cat; git config \
+             filter.f.smudge false");
     assert!(run(shop.spawning("w", "true"), b"").stderr.contains("smudge filter f failed"));
     assert_eq!(shop.ended("w")["branch"], Value::Null);
     shop.assert_nothing_is_left();
@@ -589,7 +602,8 @@ fn clean_deletes_only_the_branches_that_the_worker_or_its_keeper_made() {
         ("touch b", "git branch -m OWN renamed", "renamed\n"),
         (
             "git switch -qc side",
-            "git -C TREE switch -q OWN; git -C TREE commit -q --allow-empty -m x; git branch -f side OWN; touch TREE/c",
+            "git -C TREE switch -q OWN; git -C TREE commit -q --allow-empty -m x; git branch -f \
+             side OWN; touch TREE/c",
             "side\n",
         ),
         ("git switch -qc side; touch b", "git -C TREE commit -q --allow-empty -m mine", "side\n"),

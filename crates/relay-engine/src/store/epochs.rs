@@ -52,7 +52,8 @@ pub(crate) fn put(
     sth: &str,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_epochs(epoch, ts, map_root, prev_map_root, leaf, sth) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+        "INSERT INTO dir_epochs(epoch, ts, map_root, prev_map_root, leaf, sth) VALUES (?1, ?2, \
+         ?3, ?4, ?5, ?6)",
         params![
             saturating_i64(leaf.epoch),
             leaf.ts.as_i64(),
@@ -93,8 +94,14 @@ pub(crate) fn put_leaf(
 ) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_map(map_key, value, edge, epoch) VALUES (?1, ?2, ?3, ?4)
-         ON CONFLICT(map_key) DO UPDATE SET value = excluded.value, edge = excluded.edge, epoch = excluded.epoch",
-        params![leaf.key.to_bytes(), leaf.value, xor_edge_with_value(&leaf.hash, &leaf.value), saturating_i64(epoch)],
+         ON CONFLICT(map_key) DO UPDATE SET value = excluded.value, edge = excluded.edge, epoch = \
+         excluded.epoch",
+        params![
+            leaf.key.to_bytes(),
+            leaf.value,
+            xor_edge_with_value(&leaf.hash, &leaf.value),
+            saturating_i64(epoch)
+        ],
     )?;
     Ok(())
 }

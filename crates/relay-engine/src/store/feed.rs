@@ -19,7 +19,8 @@ pub(crate) struct FeedCursor {
     pub(crate) poll_ms: Option<u64>,
 }
 
-const GET: &str = "SELECT cursor, last_ok_at, gap_from, unauthorized, (SELECT value FROM meta WHERE key = 'feed_poll_ms') FROM dir_feed";
+const GET: &str = "SELECT cursor, last_ok_at, gap_from, unauthorized, (SELECT value FROM meta \
+                   WHERE key = 'feed_poll_ms') FROM dir_feed";
 
 pub(crate) fn get(view: &StoreReader<'_>) -> Result<FeedCursor, StoreError> {
     let feed_position = view.row(GET, (), |row| {
@@ -39,7 +40,8 @@ pub(crate) fn get(view: &StoreReader<'_>) -> Result<FeedCursor, StoreError> {
 
 pub(crate) fn put(tx: &mut StoreTx<'_>, place: &FeedCursor) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, ?3, ?4)
+        "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, \
+         ?3, ?4)
          ON CONFLICT(id) DO UPDATE SET cursor = excluded.cursor, last_ok_at = excluded.last_ok_at,
          gap_from = excluded.gap_from, unauthorized = excluded.unauthorized",
         params![
@@ -50,7 +52,8 @@ pub(crate) fn put(tx: &mut StoreTx<'_>, place: &FeedCursor) -> Result<(), StoreE
         ],
     )?;
     tx.execute(
-        "INSERT INTO meta(key, value) VALUES ('feed_poll_ms', ?1) ON CONFLICT(key) DO UPDATE SET value = excluded.value",
+        "INSERT INTO meta(key, value) VALUES ('feed_poll_ms', ?1) ON CONFLICT(key) DO UPDATE SET \
+         value = excluded.value",
         [place.poll_ms.map(|ms| ms.to_string()).unwrap_or_default()],
     )?;
     Ok(())

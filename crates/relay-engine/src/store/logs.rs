@@ -47,7 +47,8 @@ pub(crate) fn entries_with_token(
     person: &HostedPerson,
 ) -> Result<Vec<String>, StoreError> {
     view.rows(
-        "SELECT entry FROM dir_log WHERE person = ?1 AND entry IS NOT NULL AND ends IS NOT NULL ORDER BY seq DESC",
+        "SELECT entry FROM dir_log WHERE person = ?1 AND entry IS NOT NULL AND ends IS NOT NULL \
+         ORDER BY seq DESC",
         [person.as_str()],
         |row| row.get(0),
     )

@@ -129,7 +129,8 @@ pub(crate) fn find(
     id: &Ulid,
 ) -> Result<Option<QueueEntry>, StoreError> {
     view.row(
-        "SELECT pos, bytes FROM queue WHERE realm = ?1 AND recipient = ?2 AND sender = ?3 AND id = ?4",
+        "SELECT pos, bytes FROM queue WHERE realm = ?1 AND recipient = ?2 AND sender = ?3 AND id \
+         = ?4",
         params![recipient.realm.as_str(), recipient.machine.as_str(), sender.as_str(), id.as_str()],
         |row| Ok(QueueEntry { pos: row.get(0)?, sender: *sender, bytes: count(row, 1)? }),
     )
@@ -223,10 +224,14 @@ pub(crate) fn expired(
     most: usize,
 ) -> Result<Vec<(RealmDeviceId, QueueEntry)>, StoreError> {
     view.rows(
-        "SELECT realm, recipient, sender, pos, bytes FROM queue WHERE exp <= ?1 ORDER BY exp LIMIT ?2",
+        "SELECT realm, recipient, sender, pos, bytes FROM queue WHERE exp <= ?1 ORDER BY exp \
+         LIMIT ?2",
         params![now.as_i64(), saturating_i64(most as u64)],
         |row| {
-            let realm_device = RealmDeviceId { realm: row.get::<_, IdColumn<_>>(0)?.0, machine: row.get::<_, IdColumn<_>>(1)?.0 };
+            let realm_device = RealmDeviceId {
+                realm: row.get::<_, IdColumn<_>>(0)?.0,
+                machine: row.get::<_, IdColumn<_>>(1)?.0,
+            };
             let queue_entry = QueueEntry {
                 sender: row.get::<_, IdColumn<_>>(2)?.0,
                 pos: row.get(3)?,

@@ -27,12 +27,19 @@ pub(crate) fn latest(
     at: Option<u64>,
 ) -> Result<Option<KeysStatementRow>, StoreError> {
     view.row(
-        "SELECT seq, hash, stmt, xwing FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR ?2 IS NULL)
+        "SELECT seq, hash, stmt, xwing FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR \
+         ?2 IS NULL)
          ORDER BY seq DESC LIMIT 1",
         params![device.as_str(), at.map(saturating_i64)],
         |row| {
             let IdColumn(hash) = row.get(1)?;
-            Ok(KeysStatementRow { device: *device, seq: KeysSeq(count(row, 0)?), hash, text: row.get(2)?, companion: row.get(3)? })
+            Ok(KeysStatementRow {
+                device: *device,
+                seq: KeysSeq(count(row, 0)?),
+                hash,
+                text: row.get(2)?,
+                companion: row.get(3)?,
+            })
         },
     )
 }
@@ -45,7 +52,8 @@ pub(crate) fn put(
     companion: Option<&str>,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_keys(device, seq, person, hash, stmt, xwing) VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
+        "INSERT INTO dir_keys(device, seq, person, hash, stmt, xwing) VALUES (?1, ?2, ?3, ?4, ?5, \
+         ?6)",
         params![
             statement.device.as_str(),
             saturating_i64(statement.seq.0),
@@ -76,7 +84,8 @@ pub(crate) fn commit(
     gone: Option<u64>,
 ) -> Result<(), StoreError> {
     let updated_rows = tx.execute(
-        "UPDATE dir_keys SET first_epoch = ?3 WHERE device = ?1 AND seq = ?2 AND first_epoch IS NULL",
+        "UPDATE dir_keys SET first_epoch = ?3 WHERE device = ?1 AND seq = ?2 AND first_epoch IS \
+         NULL",
         params![device.as_str(), saturating_i64(seq.0), saturating_i64(epoch)],
     )?;
     if updated_rows > 0 {

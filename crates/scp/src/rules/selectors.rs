@@ -64,7 +64,12 @@ impl ScpAgentSelector {
         let selector = Some(text.trim())
             .filter(|text| text.len() <= MAX_SELECTOR_BYTES)
             .and_then(Self::parse_trimmed);
-        selector.ok_or_else(|| ScpError::invalid("invalid selector: expected *, or one of ep:, handle:, harness:, kind:, label:, group:, fleet:, machine:, acct: and tree: with its value in lowercase"))
+        selector.ok_or_else(|| {
+            ScpError::invalid(
+                "invalid selector: expected *, or one of ep:, handle:, harness:, kind:, label:, \
+                 group:, fleet:, machine:, acct: and tree: with its value in lowercase",
+            )
+        })
     }
 
     fn parse_trimmed(text: &str) -> Option<Self> {
@@ -308,12 +313,15 @@ mod tests {
 
     #[test]
     fn selector_reads_back_as_written_and_a_doubtful_one_is_refused() {
-        let valid = "* ep:a handle:*-b* harness:codex kind:agent kind:human label:a=b=c group:g fleet:* fleet:a machine:desk acct:* acct:bob \
-            tree:self tree:root tree:parent tree:siblings tree:children tree:ancestors tree:descendants:16 org:* group:o/g";
+        let valid = "* ep:a handle:*-b* harness:codex kind:agent kind:human label:a=b=c group:g \
+                     fleet:* fleet:a machine:desk acct:* acct:bob tree:self tree:root tree:parent \
+                     tree:siblings tree:children tree:ancestors tree:descendants:16 org:* \
+                     group:o/g";
         for text in valid.split(' ') {
             assert_eq!(ScpAgentSelector::parse(text).unwrap().to_string(), text);
         }
-        let invalid = " ep: ep:* ep:API handle: handle:a? kind:bot label:a label:=b tree:ancestors:0 tree:ancestors:17 tree:parent:1 x:y a,b";
+        let invalid = " ep: ep:* ep:API handle: handle:a? kind:bot label:a label:=b \
+                       tree:ancestors:0 tree:ancestors:17 tree:parent:1 x:y a,b";
         for text in invalid.split(' ').chain(AMBIGUOUS_WORDS) {
             assert!(ScpAgentSelector::parse(text).is_err(), "{text}");
         }

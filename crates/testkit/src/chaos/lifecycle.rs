@@ -273,7 +273,11 @@ impl LifecycleChaosCluster {
 
     fn snapshot(&mut self, moment: Duration) -> Result<bool, TestRunError> {
         if self.mails == 0 {
-            self.fill("INSERT INTO notices (id, category, text, at) SELECT 'x' || i, 'alert', hex(randomblob(2000)), 9000000000000", 8_000)?;
+            self.fill(
+                "INSERT INTO notices (id, category, text, at) SELECT 'x' || i, 'alert', \
+                 hex(randomblob(2000)), 9000000000000",
+                8_000,
+            )?;
         }
         self.victim.ipc()?.send_request("daemon.snapshot", &json!({}))?;
         kill_after(&mut self.victim, moment)?;
@@ -350,7 +354,8 @@ impl LifecycleChaosCluster {
         let store = SqlStore::open(&self.victim.home().join("messaging.db"), &LAYOUT, &[])
             .map_err(|error| error.to_string())?;
         let sql = format!(
-            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) {insert} FROM n"
+            "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) \
+             {insert} FROM n"
         );
         store.write(|tx| tx.execute(&sql, ()))?;
         drop(store);

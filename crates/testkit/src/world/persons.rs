@@ -134,7 +134,8 @@ impl PersonStateSnapshot {
             return;
         }
         let changed = rows.rows(
-            "SELECT id, seq, change_seq, direction, person, notice FROM lines WHERE change_seq > ?1",
+            "SELECT id, seq, change_seq, direction, person, notice FROM lines WHERE change_seq > \
+             ?1",
             params![self.seq],
             |row| {
                 let line = (row.get::<_, String>(0)?, row.get::<_, i64>(1)?, row.get::<_, i64>(2)?);

@@ -29,11 +29,15 @@ fn prompts(secret: &str) -> Vec<String> {
     let mut prompts = Vec::from(elements.map(|name| format!("<{name}>{secret}</{name}>\n{KEPT}")));
     prompts.extend([
         format!("<div>Vec<u8> {KEPT}</div> <system-reminder>{DROPPED}"),
-        format!("<command-message>{DROPPED}</command-message>\n <command-name>/fix</command-name>\n <command-args>{KEPT}</command-args>"),
+        format!(
+            "<command-message>{DROPPED}</command-message>\n <command-name>/fix</command-name>\n \
+             <command-args>{KEPT}</command-args>"
+        ),
         format!("# Context from my IDE setup:\n{secret}\n## My request for Codex:\n{KEPT}"),
         format!("{KEPT}\n\n[messaging: key={secret}]"),
         format!("{KEPT} postgres://bob:{DROPPED}@db/shop"),
-        format!("look at\n<price-tag> and [messaging: {KEPT}"), format!("Messaging: {secret}"),
+        format!("look at\n<price-tag> and [messaging: {KEPT}"),
+        format!("Messaging: {secret}"),
         format!("{NUDGE} {secret}"),
     ]);
     prompts

@@ -28,7 +28,12 @@ impl GitCheckout {
         let checkout_root = GitRunner::at(cwd).path("--show-toplevel")?;
         let matching_checkout =
             Self::containing(cwd).filter(|checkout| checkout.folder == checkout_root);
-        matching_checkout.ok_or_else(|| io::Error::other("git's settings name another folder as its checkout, or its git folder is a link within another"))
+        matching_checkout.ok_or_else(|| {
+            io::Error::other(
+                "git's settings name another folder as its checkout, or its git folder is a link \
+                 within another",
+            )
+        })
     }
 
     /// Finds the nearest checkout at or above a folder.
@@ -79,7 +84,8 @@ impl GitCheckout {
         let config = GitConfig::read(self)?;
         if config.has_writable_file(self) {
             return Err(io::Error::other(
-                "git 2.54 could run a hook that a worker adds to this repository's settings; install another version of git",
+                "git 2.54 could run a hook that a worker adds to this repository's settings; \
+                 install another version of git",
             ));
         }
         git.with_programs(&config.programs(), &self.folder)

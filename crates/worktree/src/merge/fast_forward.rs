@@ -167,7 +167,8 @@ impl FastForwardMerge {
         if !git.is_ancestor(after, &format!("refs/heads/{into}")) {
             if !self.is_at_start(target)? {
                 return Ok(format!(
-                    "{message_prefix} was not finished, because your checkout has moved on. Some of its files may be there: see `git status` and `git diff {before:.12}`."
+                    "{message_prefix} was not finished, because your checkout has moved on. Some \
+                     of its files may be there: see `git status` and `git diff {before:.12}`."
                 ));
             }
             let changes = changes::between(&git, before, after)?;
@@ -192,7 +193,8 @@ impl FastForwardMerge {
 
 fn unfinished_merge_error(into: &str, cause: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "the merge into {into} has written only some of its files, and the next merge finishes it: {cause}"
+        "the merge into {into} has written only some of its files, and the next merge finishes \
+         it: {cause}"
     ))
 }
 
@@ -294,7 +296,8 @@ impl<'a> PartialCheckout<'a> {
         if !self.edited.is_empty() {
             let names = abbreviate_list(&self.edited);
             return Err(io::Error::other(format!(
-                "it would overwrite your changes to {names}; unstage those files, and move them away"
+                "it would overwrite your changes to {names}; unstage those files, and move them \
+                 away"
             )));
         }
 
@@ -420,8 +423,8 @@ impl UnfinishedMerge {
         );
         let remedy = match &self.merge {
             Some(FastForwardMerge { worktree, merge, .. }) => format!(
-                "finish it with `messaging merge {}` in the checkout of {}. If that checkout or the worktree \
-                 was moved or deleted, {abort_hint}",
+                "finish it with `messaging merge {}` in the checkout of {}. If that checkout or \
+                 the worktree was moved or deleted, {abort_hint}",
                 worktree.file_name().unwrap_or_default().display(),
                 merge.into
             ),
@@ -463,10 +466,17 @@ impl Worktree {
     /// Errors: a file is in the way, or git's message.
     pub fn recover_interrupted_merge(&self, cwd: &Path) -> io::Result<Option<String>> {
         let checkout = self.target_checkout(cwd);
-        let legacy_merge_note = LegacyMergeJournal::read(&checkout).map(|LegacyMergeJournal { before, .. }| {
-            let folder = one_line(&checkout.git_dir.join(LegacyMergeJournal::FOLDER).to_string_lossy(), 4_096);
-            format!("A merge by an earlier version did not finish. Inspect it with `git status` and `git log {before:.12}..`, and then delete {folder}.")
-        });
+        let legacy_merge_note =
+            LegacyMergeJournal::read(&checkout).map(|LegacyMergeJournal { before, .. }| {
+                let folder = one_line(
+                    &checkout.git_dir.join(LegacyMergeJournal::FOLDER).to_string_lossy(),
+                    4_096,
+                );
+                format!(
+                    "A merge by an earlier version did not finish. Inspect it with `git status` \
+                     and `git log {before:.12}..`, and then delete {folder}."
+                )
+            });
         Ok(finish_interrupted(&self.all, &checkout)?.or(legacy_merge_note))
     }
 

@@ -203,7 +203,8 @@ impl MergePlan {
     pub(crate) fn keep_only_unasked_programs(&mut self) -> Result<(), MergeError> {
         if !self.changed_scripts.is_empty() {
             return Err(MergeError::Other(format!(
-                "the work changes {}, which your git runs or reads its settings from, so the person must confirm the merge in a terminal",
+                "the work changes {}, which your git runs or reads its settings from, so the \
+                 person must confirm the merge in a terminal",
                 abbreviate_list(&self.changed_scripts)
             )));
         }
@@ -212,12 +213,17 @@ impl MergePlan {
         }
         if !self.commands.is_empty() {
             return Err(MergeError::Other(format!(
-                "the command in your git setting {} may load the worker's files, so confirm the merge in a terminal or with --yes",
+                "the command in your git setting {} may load the worker's files, so confirm the \
+                 merge in a terminal or with --yes",
                 abbreviate_list(&self.commands)
             )));
         }
         if !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
-            return Err(MergeError::Other("a git hook has refused this work, so it needs --yes to run the hooks again, or --no-verify".to_owned()));
+            return Err(MergeError::Other(
+                "a git hook has refused this work, so it needs --yes to run the hooks again, or \
+                 --no-verify"
+                    .to_owned(),
+            ));
         }
 
         let warning_prefix = "These git hooks did not run, because nobody confirmed them:";
@@ -258,7 +264,8 @@ impl MergePlan {
             // The worker has all of the base already, so there is nothing for it to resolve.
             Err(names) if self.purpose == PlanPurpose::Push && git.is_ancestor(ours, tip) => {
                 Err(MergeError::Other(format!(
-                    "its work conflicts with the remote's base branch in {}, because it builds on your unpushed commits or uncommitted files; push those first",
+                    "its work conflicts with the remote's base branch in {}, because it builds on \
+                     your unpushed commits or uncommitted files; push those first",
                     abbreviate_list(&names)
                 )))
             }
@@ -266,7 +273,8 @@ impl MergePlan {
                 if self.purpose == PlanPurpose::Push && !git.is_ancestor(&self.start, ours) =>
             {
                 Err(MergeError::Conflict(format!(
-                    "{}. It builds on commits that the remote lacks: if it needs those, push them first",
+                    "{}. It builds on commits that the remote lacks: if it needs those, push them \
+                     first",
                     conflict_error("conflicts with the remote's base branch", &names)
                 )))
             }
@@ -274,7 +282,8 @@ impl MergePlan {
                 Err(conflict_error("conflicts with the remote's base branch", &names))
             }
             Err(names) if self.has_pulled() => Err(MergeError::Other(format!(
-                "its work builds on the remote's changes to {}, which your branch lacks; run `git pull` first",
+                "its work builds on the remote's changes to {}, which your branch lacks; run `git \
+                 pull` first",
                 abbreviate_list(&names)
             ))),
             Err(names) => Err(conflict_error("conflicts with your branch", &names)),

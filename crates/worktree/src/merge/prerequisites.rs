@@ -133,7 +133,11 @@ impl MergePlan {
         if worktree.prerequisites().is_empty()
             && !worktree.is_work_in([&git.fork_point(&start, onto), &start], onto)
         {
-            self.warnings.push("The work was written on commits that its destination lacks, and they are not included.".to_owned());
+            self.warnings.push(
+                "The work was written on commits that its destination lacks, and they are not \
+                 included."
+                    .to_owned(),
+            );
         }
     }
 

@@ -198,7 +198,8 @@ impl<'a> StageCheckout<'a> {
         }
         if !self.links.is_empty() {
             notes.push(format!(
-                "Your hooks used the {} of your checkout, which may load your code instead of the worker's. Set messaging.setup to install their own.",
+                "Your hooks used the {} of your checkout, which may load your code instead of the \
+                 worker's. Set messaging.setup to install their own.",
                 self.links.join(" and ")
             ));
         }

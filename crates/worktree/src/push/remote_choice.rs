@@ -65,11 +65,14 @@ impl<'a> RemoteChoice<'a> {
 
         let sole_remote = if let [only] = &self.names[..] { Some(only.as_str()) } else { None };
         let candidates = [chosen_remote, branch_setting("remote"), Some("origin"), sole_remote];
-        candidates.into_iter().flatten().find(|name| self.has(name)).map(str::to_owned).ok_or_else(|| {
-            io::Error::other(
-                "your repository has no remote `origin`; add it with `git remote add origin URL`, or name another with --remote",
-            )
-        })
+        candidates.into_iter().flatten().find(|name| self.has(name)).map(str::to_owned).ok_or_else(
+            || {
+                io::Error::other(
+                    "your repository has no remote `origin`; add it with `git remote add origin \
+                     URL`, or name another with --remote",
+                )
+            },
+        )
     }
 
     /// Returns the remote of the default repository of `gh` or `glab`, or else the one that the
@@ -106,7 +109,8 @@ impl<'a> RemoteChoice<'a> {
         };
         self.names.iter().find(matches_repository).cloned().ok_or_else(|| {
             io::Error::other(format!(
-                "your default repository {} has no remote; add one with `git remote add upstream URL`",
+                "your default repository {} has no remote; add one with `git remote add upstream \
+                 URL`",
                 one_line(repository, 200)
             ))
         })

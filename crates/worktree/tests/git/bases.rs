@@ -73,7 +73,8 @@ fn requests_stack_and_a_lead_takes_its_own_workers_work() {
     assert_eq!(shop.sh("git -C ../server.git diff --name-only module docs"), "docs\n");
 
     shop.refuses("push docs --base=main", "module");
-    shop.sh("cd ~/team; git fetch -q; git merge -q --squash origin/module; git commit -qm squashed; git push -q origin main :module");
+    shop.sh("cd ~/team; git fetch -q; git merge -q --squash origin/module; git commit -qm \
+             squashed; git push -q origin main :module");
     shop.resume("docs", "touch later");
     assert_eq!(shop.json("push docs")["pushed"]["branch"], "docs");
     assert_eq!(shop.sh("git -C ../server.git diff --name-only main...docs"), "docs\nlater\n");
@@ -87,7 +88,8 @@ fn requests_stack_and_a_lead_takes_its_own_workers_work() {
 fn a_branch_of_the_remote_is_a_base_and_becomes_that_of_the_request() {
     let shop = GitRepoFixture::new();
     shop.add_remote();
-    shop.sh("(cd ~/team; git switch -qc release; touch r; git add r; git commit -qm r; git push -q origin release); git fetch -q");
+    shop.sh("(cd ~/team; git switch -qc release; touch r; git add r; git commit -qm r; git push \
+             -q origin release); git fetch -q");
     shop.work("w --base=release", "test -e r; touch b; ! git rev-parse '@{upstream}'");
     assert_eq!(shop.json("push w")["pushed"]["base"], "release");
     assert!(shop.ok("merge w").contains("commits that its destination lacks"));
@@ -113,7 +115,8 @@ fn the_setup_command_runs_unmerged_scripts_only_if_that_is_confirmed() {
 #[test]
 fn a_filter_that_unmerged_work_removed_still_applies() {
     let shop = GitRepoFixture::new();
-    shop.sh("git config filter.hide.clean 'tr a-z A-Z'; echo '*.key filter=hide' > .gitattributes; git add .; git commit -qm filter");
+    shop.sh("git config filter.hide.clean 'tr a-z A-Z'; echo '*.key filter=hide' > \
+             .gitattributes; git add .; git commit -qm filter");
     let first = shop.work("first", "rm .gitattributes");
     let second = shop.work(&format!("second --base={}", first.branch()), "echo plain > x.key");
     assert_eq!(shop.sh(&format!("git show {}:x.key", second.branch())), "PLAIN\n");
@@ -145,7 +148,8 @@ fn no_link_in_a_base_starts_a_worker_outside_its_worktree() {
     ] {
         let mut shop = GitRepoFixture::new();
         shop.sh(&format!(
-            "git switch -qc linked; {links}; git add .; git commit -qm link; git switch -q main; mkdir -p sub/deep"
+            "git switch -qc linked; {links}; git add .; git commit -qm link; git switch -q main; \
+             mkdir -p sub/deep"
         ));
         let before = shop.state();
         let top = std::mem::replace(&mut shop.cwd, shop.home.join("src/the shop/sub/deep"));

@@ -91,7 +91,8 @@ fn the_check_has_its_own_packages_and_no_file_of_an_earlier_run() {
         r#"test ! -e cache; touch cache; cat installed .env lib/l; pwd; echo $MESSAGING_WORKER; test "$MESSAGING_CHECKOUT" = "$SHOP""#,
     );
     shop.add_submodule();
-    shop.sh("mkdir node_modules; echo .env > .worktreeinclude; echo env > .env; printf 'cache\nnode_modules\n' > .git/info/exclude");
+    shop.sh("mkdir node_modules; echo .env > .worktreeinclude; echo env > .env; printf \
+             'cache\nnode_modules\n' > .git/info/exclude");
     let worker = shop.work("w.1", "echo wanted > list");
     shop.refuses("check w.1", "messaging.setup");
 
@@ -146,7 +147,8 @@ fn a_check_ends_with_its_processes_and_keeps_only_the_clean_end_of_its_output() 
 fn the_command_never_comes_from_a_tracked_file_and_a_changed_script_is_named() {
     let shop = GitRepoFixture::new();
     shop.script("test.sh", "false");
-    shop.sh("git config -f shared messaging.check 'touch ~/ran'; git add .; git commit -qm shared; git config include.path ../shared");
+    shop.sh("git config -f shared messaging.check 'touch ~/ran'; git add .; git commit -qm \
+             shared; git config include.path ../shared");
     shop.work("w", "printf '#!/bin/sh\\n' > test.sh");
     for line in ["check w", "merge w --confirmed"] {
         shop.refuses(line, "messaging.check is set through the tracked file shared");
@@ -201,7 +203,13 @@ fn a_failure_without_the_checkouts_packages_is_not_the_workers() {
         let shop = shop_with_check("false");
         shop.sh(&format!("mkdir web; touch web/app; git add web; git commit -qm web; {install}"));
         shop.work("w", "touch b");
-        shop.refuses("check w", &format!("lacks your {named}, so the work may be right; install them with `git config messaging.setup"));
+        shop.refuses(
+            "check w",
+            &format!(
+                "lacks your {named}, so the work may be right; install them with `git config \
+                 messaging.setup"
+            ),
+        );
         assert_eq!(shop.ok("checked w"), "None");
 
         shop.sh("git config messaging.setup true");
@@ -216,7 +224,8 @@ fn a_failure_without_the_checkouts_packages_is_not_the_workers() {
 fn only_the_kept_folders_reach_the_persons_next_check() {
     let shop =
         shop_with_check("cat a; ls -A . src target; mkdir -p target; touch target/built; sh ./run");
-    shop.sh("git config messaging.keep ./target/; mkdir src; touch run src/b; git add .; git commit -qm run; echo out > .git/info/exclude");
+    shop.sh("git config messaging.keep ./target/; mkdir src; touch run src/b; git add .; git \
+             commit -qm run; echo out > .git/info/exclude");
     shop.work("w", "touch b");
     let seen = |flags: &str| shop.json(&format!("check w {flags}"))["output"].to_string();
     assert!(!seen("").contains("built"));
@@ -226,7 +235,8 @@ fn only_the_kept_folders_reach_the_persons_next_check() {
     for (run, is_kept) in [
         ("echo two > a; git update-index --assume-unchanged a; touch out new", true),
         (
-            "touch -r a .git/t; echo two > a; touch -r .git/t a; git update-index --skip-worktree a",
+            "touch -r a .git/t; echo two > a; touch -r .git/t a; git update-index --skip-worktree \
+             a",
             true,
         ),
         ("git config core.worktree ~; rm a; mkdir a; git init -q nested", true),
@@ -262,6 +272,7 @@ fn kept_folders_are_literal_and_never_come_from_a_tracked_file() {
     }
 
     shop.sh("git config -f shared messaging.keep out; git add .; git commit -qm shared
-        git config --unset messaging.keep; git config include.path ../shared; git config --add messaging.keep target");
+        git config --unset messaging.keep; git config include.path ../shared; git config --add \
+             messaging.keep target");
     shop.refuses("check w", "messaging.keep is set through the tracked file shared");
 }

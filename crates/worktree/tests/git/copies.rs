@@ -21,7 +21,8 @@ fn git_gives_a_check_and_a_hook_the_answers_of_a_feature_branch() {
         git config --global "includeIf.gitdir:$SHOP/.path" ~/work; git config --global tool.late global; git config core.safecrlf warn
         git config messaging.check '~/questions > ~/check'; git config messaging.setup 'git branch --show-current >> ~/branches'"#);
     shop.hook("pre-push", "~/questions > ~/hook < /dev/null");
-    let expected = shop.sh("git switch -qc feature; touch b; git add b; git commit -qm b 2> /dev/null; ~/questions; git switch -q main; git branch -qD feature");
+    let expected = shop.sh("git switch -qc feature; touch b; git add b; git commit -qm b 2> \
+                            /dev/null; ~/questions; git switch -q main; git branch -qD feature");
     assert!(expected.contains("\nb\nv1\nnote\norigin/main\n"), "{expected}");
     assert!(expected.ends_with("\na@work.example\na\nglobal\nhook\n"), "{expected}");
     let worker = shop.work("w", "touch b");
@@ -76,7 +77,8 @@ fn a_configured_hook_for_a_later_event_does_not_run_before_the_check() {
 fn a_committed_file_is_not_replaced_by_its_included_copy() {
     for work in ["echo theirs > conf/x", "rm -r conf; echo theirs > conf"] {
         let shop = GitRepoFixture::new();
-        shop.sh("mkdir conf; echo mine > conf/x; echo conf > .worktreeinclude; git config messaging.check 'grep -rq theirs conf'");
+        shop.sh("mkdir conf; echo mine > conf/x; echo conf > .worktreeinclude; git config \
+                 messaging.check 'grep -rq theirs conf'");
         let worker = shop.work("w", &format!("{work}; git add -f conf; git commit -qm conf"));
         shop.add_remote();
 

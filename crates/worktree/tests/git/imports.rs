@@ -6,7 +6,10 @@ use crate::fixture::GitRepoFixture;
 fn patches(shop: &GitRepoFixture, scripts: &[&str]) -> String {
     shop.sh("git clone -q . ~/server");
     for (script, number) in scripts.iter().zip(1..) {
-        shop.sh(&format!("cd ~/server; {script}; git add -A; git diff --cached --binary --full-index > ~/{number}; git commit -qm x"));
+        shop.sh(&format!(
+            "cd ~/server; {script}; git add -A; git diff --cached --binary --full-index > \
+             ~/{number}; git commit -qm x"
+        ));
     }
     shop.sh("git rev-parse HEAD").trim().to_owned()
 }
@@ -19,7 +22,8 @@ fn patches_apply_in_order_byte_for_byte_whether_or_not_the_first_was_merged() {
             &shop,
             &[r"printf 'two \r\n' > a; printf '\0\377' > b", r"printf 'three \r\n' > a"],
         );
-        shop.sh("git config apply.whitespace fix; git config messaging.setup 'touch ~/ran'; mkdir sub; echo 1 > sub/c; git add .; git commit -qm c");
+        shop.sh("git config apply.whitespace fix; git config messaging.setup 'touch ~/ran'; \
+                 mkdir sub; echo 1 > sub/c; git add .; git commit -qm c");
         shop.sh(&format!(r#"cd sub; "$DRIVER" import o {base} ~/1; {between}"#));
         shop.sh(&format!(r#"for _ in 1 2; do "$DRIVER" import o {base} ~/1 ~/2; done"#));
 
@@ -56,7 +60,8 @@ fn a_path_outside_the_repositorys_files_or_a_missing_base_is_refused_before_any_
 fn a_whole_file_goes_through_git_lfs_and_a_changed_hook_needs_its_confirmation() {
     let shop = GitRepoFixture::new();
     shop.script("hooks/pre-commit", "true");
-    shop.sh("git lfs install --skip-repo > /dev/null; echo '*.bin filter=lfs -text' > .gitattributes; git add .; git commit -qm lfs");
+    shop.sh("git lfs install --skip-repo > /dev/null; echo '*.bin filter=lfs -text' > \
+             .gitattributes; git add .; git commit -qm lfs");
     let base = patches(&shop, &["echo 'touch ~/ran' >> hooks/pre-commit"]);
     shop.sh("git config core.hooksPath hooks; echo big > ../whole");
 

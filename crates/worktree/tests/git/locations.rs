@@ -4,7 +4,8 @@ use crate::fixture::GitRepoFixture;
 
 #[test]
 fn no_git_command_on_another_folder_deletes_a_worktree() {
-    let library = "git init -qb main ~/super; cd ~/super; git -c protocol.file.allow=always submodule -q add \"$SHOP\" lib
+    let library = "git init -qb main ~/super; cd ~/super; git -c protocol.file.allow=always \
+                   submodule -q add \"$SHOP\" lib
         git commit -qm lib";
     for (layout, cwd, destroy) in [
         ("true", "src/the shop", "true"),
@@ -27,7 +28,8 @@ fn no_git_command_on_another_folder_deletes_a_worktree() {
             "cd ..; git worktree remove -f main",
         ),
         (
-            "git clone -q --bare . ~/p/.bare; echo gitdir: .bare > ~/p/.git; git -C ~/p worktree add -q main",
+            "git clone -q --bare . ~/p/.bare; echo gitdir: .bare > ~/p/.git; git -C ~/p worktree \
+             add -q main",
             "p/main",
             "cd ..; git worktree remove -f main",
         ),
@@ -69,7 +71,8 @@ fn a_workspaces_packages_are_not_linked() {
         "mkdir node_modules/@shop; ln -s ../../cart node_modules/@shop/cart",
     ] {
         let shop = GitRepoFixture::new();
-        shop.sh("mkdir cart node_modules; touch cart/index.js node_modules/jest; echo node_modules > .gitignore
+        shop.sh("mkdir cart node_modules; touch cart/index.js node_modules/jest; echo \
+                 node_modules > .gitignore
             ln -s jest node_modules/alias; git add .; git commit -qm cart");
         shop.work("earlier", "test -e ../node_modules/jest");
         shop.sh(link);

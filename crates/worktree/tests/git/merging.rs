@@ -74,13 +74,15 @@ fn files_that_git_could_not_write_are_refused_before_any_is_written() {
         r"printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 9\n' 1";
     let commit_blob = |text: &str, name: &str| {
         format!(
-            "git add -A; N={name}; git update-index --add --cacheinfo 100644,$({text} | git hash-object -w --stdin),$N
+            "git add -A; N={name}; git update-index --add --cacheinfo 100644,$({text} | git \
+             hash-object -w --stdin),$N
             git commit -nqm blob; git update-index --skip-worktree $N"
         )
     };
     for (person, work, said) in [
         (
-            "git config filter.f.required true; git config filter.f.clean cat; git config filter.f.smudge false",
+            "git config filter.f.required true; git config filter.f.clean cat; git config \
+             filter.f.smudge false",
             "echo 'z filter=f' > .gitattributes; echo z > z".to_owned(),
             "smudge filter f failed",
         ),
@@ -117,7 +119,8 @@ fn a_hook_that_fixes_files_and_fails_gets_its_fix_merged() {
     shop.hook(
         "pre-commit",
         "for file in $(git diff --cached --name-only); do
-            if grep -q ' $' $file; then tr -d ' ' < $file > ~/fixed; cat ~/fixed > $file; status=1; fi
+            if grep -q ' $' $file; then tr -d ' ' < $file > ~/fixed; cat ~/fixed > $file; \
+         status=1; fi
         done; exit ${status:-0}",
     );
 
@@ -135,8 +138,10 @@ fn a_hook_that_adds_everything_neither_loses_nor_leaks_ignored_files() {
         [("", "false", false), ("", "true", true), ("!.env", "true", false)]
     {
         let shop = GitRepoFixture::new();
-        shop.sh("printf '.env\ndata/\nnode_modules\n' > .gitignore; echo .env > .worktreeinclude; git add .; git commit -qm ignore
-            echo secret > .env; mkdir data node_modules; echo rows > data/rows; touch node_modules/jest");
+        shop.sh("printf '.env\ndata/\nnode_modules\n' > .gitignore; echo .env > \
+                 .worktreeinclude; git add .; git commit -qm ignore
+            echo secret > .env; mkdir data node_modules; echo rows > data/rows; touch \
+                 node_modules/jest");
         shop.work("w", &format!("echo '{ignore}' > .gitignore"));
         shop.hook(
             "pre-commit",
@@ -158,7 +163,8 @@ fn a_hook_that_adds_everything_neither_loses_nor_leaks_ignored_files() {
 fn the_stage_has_submodules_and_the_setups_files_and_no_earlier_link() {
     let shop = GitRepoFixture::new();
     shop.add_submodule();
-    shop.sh("echo node_modules > .gitignore; git add .; git commit -qm ignore; mkdir node_modules; echo mine > node_modules/p");
+    shop.sh("echo node_modules > .gitignore; git add .; git commit -qm ignore; mkdir \
+             node_modules; echo mine > node_modules/p");
     shop.hook("pre-commit", "cat lib/l node_modules/p >> ~/seen");
     let worker = shop.work("w", "echo two > a");
     assert!(shop.ok("merge w --confirmed").contains("Set messaging.setup"));
@@ -235,7 +241,8 @@ fn a_merge_that_meets_the_persons_work_changes_nothing() {
         shop.refuses("merge w", said);
         assert_eq!(shop.state(), before, "{work}");
         shop.sh(&format!(
-            "git bisect reset; rm -rf .git/rebase-merge; git update-index --no-assume-unchanged a || true; git checkout -qf main; git reset -q --hard {}; rm -rf b .gitignore",
+            "git bisect reset; rm -rf .git/rebase-merge; git update-index --no-assume-unchanged a \
+             || true; git checkout -qf main; git reset -q --hard {}; rm -rf b .gitignore",
             start.trim()
         ));
     }

@@ -17,7 +17,8 @@ fn assert_nothing_ran(shop: &GitRepoFixture) {
 #[test]
 fn search_paths_never_reach_a_workers_files() {
     let mut shop = with_trap();
-    shop.sh("echo '* filter=f' > .gitattributes; git add .; git commit -qm filter; git config filter.f.clean cat");
+    shop.sh("echo '* filter=f' > .gitattributes; git add .; git commit -qm filter; git config \
+             filter.f.clean cat");
     let path = std::env::var("PATH").unwrap();
     shop.variables = vec![
         ("PATH", format!("./node_modules/.bin::{}/link:{path}", shop.home.display())),
@@ -55,14 +56,16 @@ fn setup_is_never_read_from_or_through_a_tracked_file() {
         ),
         (
             format!(
-                "{library}; {tracked}; git config --global includeIf.gitdir:modules/lib.path \"$SHOP/shared\""
+                "{library}; {tracked}; git config --global includeIf.gitdir:modules/lib.path \
+                 \"$SHOP/shared\""
             ),
             "lib",
         ),
         (format!("{library}; (cd lib; {tracked}); git config include.path ../lib/shared"), "."),
         (
             format!(
-                "{tracked}; ln -s \"$SHOP/shared\" ~/link; git config --global includeIf.onbranch:main.path ~/link"
+                "{tracked}; ln -s \"$SHOP/shared\" ~/link; git config --global \
+                 includeIf.onbranch:main.path ~/link"
             ),
             ".",
         ),
@@ -91,10 +94,9 @@ fn setup_is_never_read_from_or_through_a_tracked_file() {
 #[test]
 fn setup_is_read_from_the_persons_own_include() {
     let shop = GitRepoFixture::new();
-    shop.sh(
-        "git init -q ~; git config -f ~/work messaging.setup 'echo made > built'; git -C ~ add work
-        git config --global includeIf.gitdir:~/src/.path work",
-    );
+    shop.sh("git init -q ~; git config -f ~/work messaging.setup 'echo made > built'; git -C ~ \
+             add work
+        git config --global includeIf.gitdir:~/src/.path work");
 
     assert_eq!(shop.work("w", "cat built").output(), "made\n");
 }
@@ -205,7 +207,8 @@ fn no_program_runs_from_any_place_that_a_sandboxed_worker_can_write() {
 #[test]
 fn a_changed_file_that_chooses_gits_programs_needs_consent_even_without_hooks() {
     let script = "cp ~/trap tools/run";
-    let settings = "git config -f tools/settings gpg.program ~/trap; git config -f tools/settings commit.gpgSign true";
+    let settings = "git config -f tools/settings gpg.program ~/trap; git config -f tools/settings \
+                    commit.gpgSign true";
     for (person, work, named) in [
         ("git config include.path ../tools/settings", settings, "tools/settings"),
         ("git config includeIf.onbranch:other.path ../tools/settings", settings, "tools/settings"),
@@ -259,7 +262,8 @@ fn changed_hook_configuration_is_named_in_the_question() {
     let shop = GitRepoFixture::new();
     shop.sh(r#"echo '{"version": "1", "lint-staged": {"*": "true"}}' > package.json; git add .; git commit -qm package"#);
     shop.script("tools/check", "true");
-    shop.sh("touch lint.py; echo 'run: [python3,lint.py]' > lefthook.yml; git add .; git commit -qm tools");
+    shop.sh("touch lint.py; echo 'run: [python3,lint.py]' > lefthook.yml; git add .; git commit \
+             -qm tools");
     shop.hook("pre-commit", "./tools/check a");
     for (work, named) in [
         ("echo true >> tools/check; echo two > a", Some("tools/check")),
@@ -307,7 +311,8 @@ fn a_changed_hook_for_any_event_needs_consent() {
             true,
         ),
         (
-            "git config core.hooksPath h/_; mkdir h; cp -R hooks h/_; echo hooks/pre-push > h/pre-push",
+            "git config core.hooksPath h/_; mkdir h; cp -R hooks h/_; echo hooks/pre-push > \
+             h/pre-push",
             "echo true >> hooks/pre-push",
             true,
         ),
@@ -448,10 +453,9 @@ fn a_command_that_may_load_the_work_needs_consent() {
     ] {
         let shop = with_trap();
         shop.script("tools/run", "test ! -e loaded || . ./loaded; cat");
-        shop.sh(
-            "printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; git add .; git commit -qm tools
-            ln -s \"$SHOP/tools/run\" ~/link"
-        );
+        shop.sh("printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; \
+                 git add .; git commit -qm tools
+            ln -s \"$SHOP/tools/run\" ~/link");
         shop.work("w", "echo '~/trap' > loaded; echo z > z");
         shop.sh(&format!("git config {key} '{command}'"));
 

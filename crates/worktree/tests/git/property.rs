@@ -40,7 +40,8 @@ const HOOKS: [&str; 10] = [
     "mkdir ~/once || kill -9 0",
     "git add -Af; false",
     "echo > .gitignore; git add -A",
-    "mkdir ~/once || exit 0; for F in $(git diff --cached --name-only); do test -L $F || echo fix >> $F; done; false",
+    "mkdir ~/once || exit 0; for F in $(git diff --cached --name-only); do test -L $F || echo fix \
+     >> $F; done; false",
     "git stash -qa; git clean -qffdx; false",
     "rm -rf ./* .git; false",
     "git config core.bare true; git update-ref -d refs/heads/main; git gc -q --prune=now; false",
@@ -76,8 +77,10 @@ impl SeededRng {
 
 /// Describes each uncommitted, staged and ignored file: its state, index entry, mode and contents.
 fn uncommitted(shop: &GitRepoFixture) -> String {
-    shop.sh("set -f; git stash list; git status --porcelain=2 --no-renames --ignored -uall | while read -r line; do
-        F=${line##* }; echo $line; if test -L $F; then readlink $F; elif test -f $F; then cat $F; fi; done")
+    shop.sh("set -f; git stash list; git status --porcelain=2 --no-renames --ignored -uall | \
+             while read -r line; do
+        F=${line##* }; echo $line; if test -L $F; then readlink $F; elif test -f $F; then cat $F; \
+             fi; done")
 }
 
 /// Merges `w`, and kills every process of the merge before git's call number `kill_at`. Returns

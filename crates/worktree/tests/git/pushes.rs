@@ -5,7 +5,8 @@ use serde_json::{Value, json};
 use crate::fixture::{DIRTY, GitRepoFixture, TWO_COMMITS};
 
 const LINES: &str = "seq 20 > n; git add n; git commit -qm lines";
-pub(crate) const SQUASH: &str = "cd ~/team; git fetch -q; git switch -q main; git merge -q --squash origin/work; git commit -qm squashed; git push -q";
+pub(crate) const SQUASH: &str = "cd ~/team; git fetch -q; git switch -q main; git merge -q \
+                                 --squash origin/work; git commit -qm squashed; git push -q";
 
 pub(crate) fn shop_with_remote() -> GitRepoFixture {
     let shop = GitRepoFixture::new();
@@ -24,7 +25,10 @@ pub(crate) fn edit(line: u8, text: &str) -> String {
 }
 
 pub(crate) fn review(shop: &GitRepoFixture, script: &str) {
-    shop.sh(&format!("cd ~/team; git fetch -q; git switch -qC work origin/work; {script}; git commit -qam review; git push -q origin work"));
+    shop.sh(&format!(
+        "cd ~/team; git fetch -q; git switch -qC work origin/work; {script}; git commit -qam \
+         review; git push -q origin work"
+    ));
 }
 
 fn subjects(pushed: &Value) -> &Value {
@@ -34,7 +38,8 @@ fn subjects(pushed: &Value) -> &Value {
 #[test]
 fn only_the_workers_commits_are_pushed_and_the_checkout_stays_as_it_is() {
     let shop = shop_with_remote();
-    shop.sh("echo private > secret; git add secret; git commit -qm private; git tag -am v v; git config push.followTags true
+    shop.sh("echo private > secret; git add secret; git commit -qm private; git tag -am v v; git \
+             config push.followTags true
         cd ~/team; touch theirs; git add theirs; git commit -qm theirs; git push -q");
     shop.work("w", TWO_COMMITS);
     shop.sh(DIRTY);
@@ -218,11 +223,16 @@ fn the_persons_hook_sees_the_pushed_files_and_the_commits_are_signed() {
     shop.sh("git add .; git commit -qm hooks");
     shop.add_remote();
     shop.script("../sign", r#"cat > /dev/null; echo '[GNUPG:] SIG_CREATED ' >&2; echo >&2; echo '[GNUPG:] SIG_CREATED ' >&2; echo SIGNED"#);
-    shop.sh("git config core.hooksPath hooks; git config commit.gpgSign true; git config gpg.program ~/src/sign");
+    shop.sh("git config core.hooksPath hooks; git config commit.gpgSign true; git config \
+             gpg.program ~/src/sign");
 
     shop.work("bad", "touch bad; echo true > hooks/pre-push");
     shop.refuses("push bad", "cannot push to origin");
-    shop.work("w", "mkdir -p .github/workflows; touch b .github/workflows/ci.yml; echo 'exit 0' >> hooks/pre-push");
+    shop.work(
+        "w",
+        "mkdir -p .github/workflows; touch b .github/workflows/ci.yml; echo 'exit 0' >> \
+         hooks/pre-push",
+    );
     let risks = shop.json("push w --branch=work")["plan"]["risks"].to_string();
     assert!(
         risks.contains("worker changed: hooks/pre-push")
@@ -260,7 +270,8 @@ fn a_branch_that_no_longer_has_the_work_is_not_ours() {
         shop.work("w", "touch b");
         shop.ok("push w --branch=work");
         shop.sh(&format!(
-            "cd ~/team; git switch -qc theirs; touch t; git add t; git commit -qm theirs; {replace}"
+            "cd ~/team; git switch -qc theirs; touch t; git add t; git commit -qm theirs; \
+             {replace}"
         ));
 
         shop.refuses("push w --branch=work", "already has a branch work");
@@ -273,7 +284,8 @@ fn a_branch_that_no_longer_has_the_work_is_not_ours() {
 #[test]
 fn the_pushed_branch_is_read_where_it_is_pushed() {
     let shop = shop_with_remote();
-    shop.sh("git clone -q --bare . ../fork.git; git -C ../fork.git branch release main; git remote set-url --push origin ../fork.git");
+    shop.sh("git clone -q --bare . ../fork.git; git -C ../fork.git branch release main; git \
+             remote set-url --push origin ../fork.git");
     shop.work("w", "touch b");
     shop.refuses("push w --branch=release", "already has a branch release");
 
@@ -290,10 +302,14 @@ fn commits_that_the_worker_pulled_are_neither_shown_nor_merged_as_its_own() {
     for persons in ["true", "touch private; git add private; git commit -qm private"] {
         let shop = shop_with_remote();
         shop.sh(&format!(
-            "{persons}; cd ~/team; touch theirs; git add theirs; git commit -qm theirs; git push -q"
+            "{persons}; cd ~/team; touch theirs; git add theirs; git commit -qm theirs; git push \
+             -q"
         ));
-        let worker =
-            shop.work("w", "touch b; git add b; git commit -qm b; git -C \"$SHOP\" fetch -q; git merge -q --no-edit origin/main");
+        let worker = shop.work(
+            "w",
+            "touch b; git add b; git commit -qm b; git -C \"$SHOP\" fetch -q; git merge -q \
+             --no-edit origin/main",
+        );
 
         assert_eq!(worker.observed("files"), "A b");
         assert_eq!(shop.ok("diff w").matches("diff --git").count(), 1);

@@ -20,7 +20,8 @@ fn added(shop: &GitRepoFixture) -> String {
 
 fn shop_with_fork() -> GitRepoFixture {
     let shop = shop_with_remote();
-    shop.sh("git clone -q --bare . ../fork.git; git remote add fork ../fork.git; git fetch -q fork
+    shop.sh("git clone -q --bare . ../fork.git; git remote add fork ../fork.git; git fetch -q \
+             fork
         git remote set-url --push origin DISABLED; git branch -qu origin/main");
     move_main(&shop, "touch theirs");
     shop
@@ -45,7 +46,8 @@ fn the_branch_goes_where_git_would_push_and_its_base_is_upstreams() {
         assert_eq!([&pushed["remote"], &pushed["baseRemote"]], ["fork", "origin"], "{setting}");
         assert_eq!(shop.sh("git rev-parse fork/work^"), at_server(&shop, "rev-parse main"));
 
-        shop.sh("git config remote.pushDefault origin; git config branch.main.pushRemote origin; git branch -qu fork/main");
+        shop.sh("git config remote.pushDefault origin; git config branch.main.pushRemote origin; \
+                 git branch -qu fork/main");
         shop.resume("w", "touch c");
         assert_eq!(&shop.json("push w")["pushed"], pushed, "{setting}");
         shop.refuses("push w --remote=origin", "is pushed to fork/work");
@@ -156,7 +158,11 @@ fn a_conflict_with_a_reviewer_is_handed_back() {
     shop.refuses("push w", "conflicts with other people's commits");
 
     assert!(shop.ok("push w --resolve").contains("MERGE_HEAD the other"));
-    shop.resume("w", "test $(grep -c '^<<<<' n) = 1; sed '/^<<<</,/^====/d; /^>>>>/d' n > m; mv m n; echo end >> n");
+    shop.resume(
+        "w",
+        "test $(grep -c '^<<<<' n) = 1; sed '/^<<<</,/^====/d; /^>>>>/d' n > m; mv m n; echo end \
+         >> n",
+    );
     shop.ok("push w");
     assert_eq!(added(&shop), "again reviewer end ");
 }
@@ -197,7 +203,8 @@ fn the_template_is_the_base_branchs_regular_file() {
         ),
         ("mkdir .github; echo first > .github/pull-request-template.txt", "", Some("first")),
         (
-            "mkdir -p .gitlab/merge_request_templates; echo lab > .gitlab/merge_request_templates/Default.md",
+            "mkdir -p .gitlab/merge_request_templates; echo lab > \
+             .gitlab/merge_request_templates/Default.md",
             "--gitlab",
             Some("lab"),
         ),

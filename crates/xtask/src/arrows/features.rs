@@ -70,7 +70,10 @@ fn find_differences(workspace: &str, alone: &str) -> Vec<String> {
         .iter()
         .filter(|(package, _)| rebuilt.contains(package))
         .map(|(package, features)| {
-            format!("{package} is compiled twice: list it in crates/dev-features/Cargo.toml with the features {features}")
+            format!(
+                "{package} is compiled twice: list it in crates/dev-features/Cargo.toml with the \
+                 features {features}"
+            )
         })
         .collect()
 }
@@ -95,9 +98,8 @@ mod tests {
         let alone = "libc v0.2.1|std\nserde v1.0.0|std\nmessaging-relay v0.4.0|\n";
         assert_eq!(
             find_differences(workspace, alone),
-            [
-                "serde v1.0.0 is compiled twice: list it in crates/dev-features/Cargo.toml with the features rc,std"
-            ]
+            ["serde v1.0.0 is compiled twice: list it in crates/dev-features/Cargo.toml with the \
+              features rc,std"]
         );
         assert!(find_differences(workspace, workspace).is_empty());
     }

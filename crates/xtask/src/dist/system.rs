@@ -35,7 +35,10 @@ impl ReleasePlatform {
             _ => None,
         };
         known_os.zip(known_cpu).map(|(os, cpu)| Self { os, cpu }).ok_or_else(|| {
-            format!("No packages for {os} on {arch}: expected Linux or macOS on x86-64 or arm64, or Windows on x86-64.")
+            format!(
+                "No packages for {os} on {arch}: expected Linux or macOS on x86-64 or arm64, or \
+                 Windows on x86-64."
+            )
         })
     }
 

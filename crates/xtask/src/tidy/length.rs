@@ -28,8 +28,8 @@ pub(super) fn check(files: &[TextFile], excuses: &str, faults: &mut Vec<String>)
             match excused.get_mut(file.path.as_str()) {
                 Some(used) => *used = true,
                 None => faults.push(format!(
-                    "{}: {lines} lines of code, the limit is {limit}; split it, or give the reason in \
-                     crates/xtask/long-files.txt",
+                    "{}: {lines} lines of code, the limit is {limit}; split it, or give the \
+                     reason in crates/xtask/long-files.txt",
                     file.path
                 )),
             }

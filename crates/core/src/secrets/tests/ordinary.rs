@@ -32,7 +32,10 @@ fn commit_history_is_not_flagged_as_a_secret() {
         .map(|n| {
             let commit = hex(&bytes::<20>(&mut rng));
             let short = hex(&bytes::<4>(&mut rng));
-            format!("commit {commit}\n    Merge {short} into main: fix the secret key rotation of #{n}\n")
+            format!(
+                "commit {commit}\n    Merge {short} into main: fix the secret key rotation of \
+                 #{n}\n"
+            )
         })
         .collect();
     passes(&log.concat());
@@ -105,20 +108,27 @@ fn unsigned_tokens_are_not_flagged_as_secrets() {
 #[test]
 fn prose_about_credentials_is_not_flagged_as_a_secret() {
     for text in [
-        "Rotate the token, then set Authorization: Bearer <token> in the client. A bearer token of 40 characters \
-         is expected; never paste one here.",
-        "Keys begin with sk-ant- or sk-proj-, tokens with ghp_, github_pat_, xoxb- or npm_. AWS ids begin with AKIA \
-         and have twenty characters: AKIAIOSFODNN7EXAMPLE is the one in the manual.",
+        "Rotate the token, then set Authorization: Bearer <token> in the client. A bearer token \
+         of 40 characters is expected; never paste one here.",
+        "Keys begin with sk-ant- or sk-proj-, tokens with ghp_, github_pat_, xoxb- or npm_. AWS \
+         ids begin with AKIA and have twenty characters: AKIAIOSFODNN7EXAMPLE is the one in the \
+         manual.",
         "export AWS_SECRET_ACCESS_KEY=wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
         "aws_secret_access_key = ${{ secrets.AWS_SECRET_ACCESS_KEY_OF_THE_DEPLOY_ROLE }}",
-        "A file that starts with -----BEGIN PRIVATE KEY----- is refused only when key material follows.",
+        "A file that starts with -----BEGIN PRIVATE KEY----- is refused only when key material \
+         follows.",
         "-----BEGIN OPENSSH PRIVATE KEY-----\n[redacted by the author of this report]\n",
-        "task-force, sk-learn-contrib-and-other-packages, risk-proj-assessment-of-the-third-quarter-2026-Final-v2",
+        "task-force, sk-learn-contrib-and-other-packages, \
+         risk-proj-assessment-of-the-third-quarter-2026-Final-v2",
         "curl https://hooks.slack.com/services/T00000000/B00000000/XXXXXXXXXXXXXXXXXXXXXXXX",
-        "authorization: basic dXNlcjpwYXNz is not looked for, nor password=hunter2 or api_key=0123456789abcdef",
-        "messaging join messaging1.<ticket> joins the team; the ticket starts with eyJ like every JSON in base64.",
-        "hf_hub_download(), hf_loadPretrainedModelFromTheHubWithCache2(), pypa/gh-action-pypi-publish@v1",
-        "locale-sk-0a1b2c3d4e5f67890a1b2c3d4e5f6789.js, SG.NetworkSecurityGroups.IngressRules, xai-org/grok-1",
+        "authorization: basic dXNlcjpwYXNz is not looked for, nor password=hunter2 or \
+         api_key=0123456789abcdef",
+        "messaging join messaging1.<ticket> joins the team; the ticket starts with eyJ like every \
+         JSON in base64.",
+        "hf_hub_download(), hf_loadPretrainedModelFromTheHubWithCache2(), \
+         pypa/gh-action-pypi-publish@v1",
+        "locale-sk-0a1b2c3d4e5f67890a1b2c3d4e5f6789.js, SG.NetworkSecurityGroups.IngressRules, \
+         xai-org/grok-1",
         "request.Header.Set(\"Authorization\", \"Bearer expired-access-token-1\")",
         "header(\"Authorization\", \"Bearer \", accessTokenOfTheCurrentServiceAccount)",
         "let token = env::var(\"GITHUB_TOKEN\")?; // ghp_... from the settings page",

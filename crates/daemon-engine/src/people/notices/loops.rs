@@ -32,7 +32,9 @@ pub(crate) fn alert_loop_stopped(
         None => format!("the messages of {agent} to other agents"),
     };
     let text = format!(
-        "Loop protection stopped {traffic_description}. `messaging agents read {agent}` lists its conversations. To go on, write to {agent}; two agents may also need a pause of ten minutes."
+        "Loop protection stopped {traffic_description}. `messaging agents read {agent}` lists its \
+         conversations. To go on, write to {agent}; two agents may also need a pause of ten \
+         minutes."
     );
     super::alert(
         engine,
@@ -55,9 +57,14 @@ pub(crate) fn alert_quota_full(
 
     let cause = match engine.config.quota.items {
         Some(limit) if unread >= limit => {
-            format!("{unread} messages from there are unread. `messaging agents` shows who has them; or raise `inbound.quota.items`")
+            format!(
+                "{unread} messages from there are unread. `messaging agents` shows who has them; \
+                 or raise `inbound.quota.items`"
+            )
         }
-        _ => "its stored mail is too large. Raise `inbound.quota.bytes`, or lower `retention.readDays`".to_owned(),
+        _ => "its stored mail is too large. Raise `inbound.quota.bytes`, or lower \
+              `retention.readDays`"
+            .to_owned(),
     };
     let person = super::verified_name(&engine.realm, &sender.person);
     let text = format!(

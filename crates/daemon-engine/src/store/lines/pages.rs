@@ -27,7 +27,8 @@ fn room_condition(table: ChatTable, thread: Option<&Ulid>) -> String {
         None => "room_kind = ?1 AND room_id = ?2".to_owned(),
         // A thread's first message does not refer to itself. The plus signs keep SQLite from scanning the room.
         Some(_) => format!(
-            "seq IN (SELECT seq FROM {} WHERE thread = ?3 OR id = ?3) AND +room_kind = ?1 AND +room_id = ?2",
+            "seq IN (SELECT seq FROM {} WHERE thread = ?3 OR id = ?3) AND +room_kind = ?1 AND \
+             +room_id = ?2",
             table.name()
         ),
     }
@@ -89,7 +90,10 @@ pub(crate) fn page_by_time(
     for table in tables {
         let in_room = room_condition(*table, thread);
         rows.extend(view.rows(
-            &table.select(&format!("{in_room} AND (at, id) {comparison} (?4, ?5) ORDER BY at {order}, id {order} LIMIT ?6")),
+            &table.select(&format!(
+                "{in_room} AND (at, id) {comparison} (?4, ?5) ORDER BY at {order}, id {order} \
+                 LIMIT ?6"
+            )),
             params![room.kind(), room.id(), thread.map(Ulid::as_str), at, id, limit],
             read,
         )?);
@@ -203,8 +207,8 @@ pub(crate) fn select(
             Ok(rows)
         }
         ChatSelection::Undelivered => {
-            let condition =
-                "id IN (SELECT line_id FROM line_copies WHERE state IN ('sent', 'held'))
+            let condition = "id IN (SELECT line_id FROM line_copies WHERE state IN ('sent', \
+                             'held'))
                 AND state IN ('sent', 'held') AND agent IS NULL";
             view.rows(&newest(ChatTable::Originals, condition), params![limit], read)
         }
@@ -259,7 +263,8 @@ pub(crate) fn for_each_change(
 pub(crate) fn has_own_change(view: &StoreReader<'_>, position: u64) -> Result<bool, StoreError> {
     let condition = format!("{POSITION} > ?1 AND (direction = 'out' OR read_seq IS NOT NULL)");
     let sql = format!(
-        "SELECT 1 FROM lines WHERE {condition} UNION ALL SELECT 1 FROM copied_lines WHERE {condition} LIMIT 1"
+        "SELECT 1 FROM lines WHERE {condition} UNION ALL SELECT 1 FROM copied_lines WHERE \
+         {condition} LIMIT 1"
     );
     Ok(view.row(&sql, params![to_db_integer(position)], |_| Ok(()))?.is_some())
 }

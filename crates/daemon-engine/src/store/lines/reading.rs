@@ -75,7 +75,8 @@ pub(crate) fn mark_read(
     };
     let sql = format!(
         "UPDATE {} SET read_seq = ?4 + number
-         FROM (SELECT seq AS marked, row_number() OVER (ORDER BY seq) AS number FROM {} AND {condition}) WHERE seq = marked",
+         FROM (SELECT seq AS marked, row_number() OVER (ORDER BY seq) AS number FROM {} AND \
+         {condition}) WHERE seq = marked",
         table.name(),
         unread_rows(table)
     );
@@ -96,7 +97,8 @@ pub(crate) fn mark_read(
 pub(crate) fn advance_cursor(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     let end = first_unread(tx, ChatTable::Originals, room)?.map_or(u64::MAX, |row| row.seq);
     let last_read = tx.row(
-        "SELECT seq FROM lines WHERE room_kind = ?1 AND room_id = ?2 AND seq < ?3 ORDER BY seq DESC LIMIT 1",
+        "SELECT seq FROM lines WHERE room_kind = ?1 AND room_id = ?2 AND seq < ?3 ORDER BY seq \
+         DESC LIMIT 1",
         params![room.kind(), room.id(), to_db_integer(end)],
         |row| ColumnReader::of(row).count(),
     )?;

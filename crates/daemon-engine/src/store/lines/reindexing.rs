@@ -75,7 +75,10 @@ pub(super) fn replace_entry(
     let indexed_text = to_index_form(fold);
 
     tx.execute(
-        &format!("INSERT INTO {table}_found ({table}_found, rowid, fold) SELECT 'delete', seq, fold FROM {table} WHERE seq = ?1"),
+        &format!(
+            "INSERT INTO {table}_found ({table}_found, rowid, fold) SELECT 'delete', seq, fold \
+             FROM {table} WHERE seq = ?1"
+        ),
         params![seq],
     )?;
     tx.execute(

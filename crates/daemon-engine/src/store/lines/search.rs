@@ -157,8 +157,12 @@ impl ChatSearchState<'_> {
             if self.room.is_some() { "room_kind = ?2 AND room_id = ?3 AND" } else { "" };
         self.view.for_each_row(
             &format!(
-                "SELECT {}, fold FROM {} WHERE {} AND {room_filter} seq < ?1 AND (?2 IS NULL OR ?3 IS NOT NULL)
-                 ORDER BY seq DESC", self.table.columns(), self.table.name(), self.table.visible()
+                "SELECT {}, fold FROM {} WHERE {} AND {room_filter} seq < ?1 AND (?2 IS NULL OR \
+                 ?3 IS NOT NULL)
+                 ORDER BY seq DESC",
+                self.table.columns(),
+                self.table.name(),
+                self.table.visible()
             ),
             params![to_db_integer(below), kind, id],
             |row| {
@@ -185,8 +189,11 @@ impl ChatSearchState<'_> {
         self.view.for_each_row(
             &format!(
                 "SELECT {}, {name}.fold FROM {name}_found JOIN {name} ON seq = {name}_found.rowid
-                 WHERE {name}_found MATCH ?1 AND {name}_found.rowid < ?2 AND {} ORDER BY {name}_found.rowid DESC",
-                self.table.columns(), self.table.visible(), name = self.table.name()
+                 WHERE {name}_found MATCH ?1 AND {name}_found.rowid < ?2 AND {} ORDER BY \
+                 {name}_found.rowid DESC",
+                self.table.columns(),
+                self.table.visible(),
+                name = self.table.name()
             ),
             params![query, to_db_integer(below)],
             |row| {
@@ -207,7 +214,11 @@ impl ChatSearchState<'_> {
     fn trigram_prefix_query(&self) -> Result<Option<String>, StoreError> {
         let mut trigrams = Vec::new();
         self.view.for_each_row(
-            &format!("SELECT term FROM {}_terms WHERE term >= ?1 AND term < ?1 || char(1114111) LIMIT ?2", self.table.name()),
+            &format!(
+                "SELECT term FROM {}_terms WHERE term >= ?1 AND term < ?1 || char(1114111) LIMIT \
+                 ?2",
+                self.table.name()
+            ),
             params![self.terms.longest(), MOST_TRIGRAMS + 1],
             |row| {
                 trigrams.push(quote_phrase(&row.get::<_, String>(0)?));

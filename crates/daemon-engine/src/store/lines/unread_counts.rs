@@ -52,7 +52,8 @@ pub(crate) fn save_unread_counts(tx: &mut StoreTx<'_>) -> Result<(), StoreError>
             let (saved, later) = count_saved_and_later(tx, *table, &room)?;
             if later >= SAVE_FROM {
                 tx.execute(
-                    "INSERT OR REPLACE INTO unread_counts (room, source, up_to, count) VALUES (?1, ?2, ?3, ?4)",
+                    "INSERT OR REPLACE INTO unread_counts (room, source, up_to, count) VALUES \
+                     (?1, ?2, ?3, ?4)",
                     params![room.to_string(), table.name(), up_to, to_db_integer(saved + later)],
                 )?;
             }
@@ -82,7 +83,8 @@ fn count_saved_and_later(
 ) -> Result<(u64, u64), StoreError> {
     let sql = format!(
         "SELECT coalesce(saved.count, 0), (SELECT count(*) FROM {})
-         FROM (SELECT 1) LEFT JOIN unread_counts AS saved ON saved.room = ?1 || ':' || ?2 AND saved.source = ?3",
+         FROM (SELECT 1) LEFT JOIN unread_counts AS saved ON saved.room = ?1 || ':' || ?2 AND \
+         saved.source = ?3",
         unread_rows_after(table, "coalesce(saved.up_to, 0)")
     );
     let counts = view.row(&sql, params![room.kind(), room.id(), table.name()], |row| {

@@ -124,7 +124,8 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
         ("once", "Deliver this request from alice to web once, guarded."),
         (
             "always",
-            "Deliver this request from alice. From now on, an agent of yours that is already working also reads requests from alice and their agents without asking you.",
+            "Deliver this request from alice. From now on, an agent of yours that is already \
+             working also reads requests from alice and their agents without asking you.",
         ),
         ("decline", "Deny this request from alice; they will be notified."),
         (
@@ -270,7 +271,8 @@ fn a_suggestion_is_listed_and_dismissed() {
     let store = town.bench.kill(1);
     let store = super::super::fixture::write(store, move |tx| {
         tx.execute(
-            "INSERT INTO suggestions (id, agent, email, at) VALUES (?1, 'web', 'dan@example.org', 7)",
+            "INSERT INTO suggestions (id, agent, email, at) VALUES (?1, 'web', 'dan@example.org', \
+             7)",
             messaging_store::params![id],
         )
         .map(drop)

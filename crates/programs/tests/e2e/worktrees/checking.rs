@@ -39,7 +39,10 @@ fn a_signal_ends_the_check_with_its_processes_and_gives_no_result() {
     let shop = WorktreeE2eFixture::new();
     shop.work("w", "touch b");
     for (line, signal) in [("check w", "INT"), ("merge w --yes", "TERM"), ("check w", "HUP")] {
-        shop.sh(&format!("git config messaging.check 'echo $$ > ~/pid; kill -{signal} $PPID; exec tail -f /dev/null'"));
+        shop.sh(&format!(
+            "git config messaging.check 'echo $$ > ~/pid; kill -{signal} $PPID; exec tail -f \
+             /dev/null'"
+        ));
         assert_eq!(shop.verb(line).status, 130, "{line}");
         shop.sh("kill -0 $(cat ~/pid) 2> /dev/null && exit 1; test ! -e b");
         assert_eq!(shop.waiting()["check"], Value::Null);

@@ -23,7 +23,8 @@ impl WorktreeE2eFixture {
 #[test]
 fn hooks_run_only_after_a_yes() {
     let shop = WorktreeE2eFixture::new();
-    let hooks = "pre-commit prepare-commit-msg commit-msg post-commit post-merge post-checkout post-index-change reference-transaction";
+    let hooks = "pre-commit prepare-commit-msg commit-msg post-commit post-merge post-checkout \
+                 post-index-change reference-transaction";
     hooks.split(' ').for_each(|hook| shop.hook(hook, "touch ~/ran"));
     for (round, flags) in ["", " --no-verify", " --no-verify --yes"].into_iter().enumerate() {
         shop.work("w", &format!("echo {round} > a"));
@@ -50,7 +51,8 @@ fn a_script_that_the_worker_changed_needs_the_persons_own_answer() {
         ("git config core.hooksPath ./tools", &hidden),
         ("ln -s ../../tools/pre-commit .git/hooks", edit),
         (
-            "mkdir tools/_; echo tools/pre-commit > tools/_/pre-commit; chmod +x tools/_/*; git config core.hooksPath tools/_",
+            "mkdir tools/_; echo tools/pre-commit > tools/_/pre-commit; chmod +x tools/_/*; git \
+             config core.hooksPath tools/_",
             edit,
         ),
         ("git config filter.f.smudge 'sh tools/pre-commit'", edit),
@@ -138,7 +140,8 @@ fn credentials_large_files_and_settings_are_named_in_the_log_and_the_merge() {
     shop.sh(&format!("{token} > known; git add .; git commit -qm known"));
     let (worker, _) = shop.work(
         "w",
-        "cp known fixture; tr a b < known > leak; echo more >> known; head -c 10000001 /dev/zero > big; echo {} > .mcp.json
+        "cp known fixture; tr a b < known > leak; echo more >> known; head -c 10000001 /dev/zero \
+         > big; echo {} > .mcp.json
         touch .bashrc; chmod 444 .bashrc",
     );
     assert!(shop.ok("diff w --color always").contains("\u{1b}[32m+more"));

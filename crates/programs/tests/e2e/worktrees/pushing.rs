@@ -97,7 +97,11 @@ fn the_interface_pushes_after_its_question() {
 #[test]
 fn the_plan_shows_files_whole_messages_and_other_authors_also_with_yes() {
     let shop = shop_with_remote();
-    shop.work("w", "git rm -q a; touch b; git add b; git commit -qm Subject -m Body --author 'W <w@example.org>'; echo '[redacted]'");
+    shop.work(
+        "w",
+        "git rm -q a; touch b; git add b; git commit -qm Subject -m Body --author 'W \
+         <w@example.org>'; echo '[redacted]'",
+    );
 
     let shown = shop.verb("pr w --yes");
 
@@ -138,7 +142,8 @@ fn resolving_work_in_review_never_merges_it() {
     let refused = shop.verb("merge w --resolve --yes");
     assert!(refused.status == 1 && refused.stderr.contains("is in review"), "{refused:?}");
 
-    shop.sh("git clone -q ~/server.git ~/team; cd ~/team; echo theirs > a; git commit -qam theirs; git push -q; cd \"$SHOP\"; git fetch -q");
+    shop.sh("git clone -q ~/server.git ~/team; cd ~/team; echo theirs > a; git commit -qam \
+             theirs; git push -q; cd \"$SHOP\"; git fetch -q");
     assert_eq!(shop.waiting()["requestConflicts"], true);
     assert!(shop.verb("merge w --resolve --yes").stdout.contains("Conflicts: a"));
     assert_eq!(shop.waiting()["next"], "messaging pr w");
@@ -153,10 +158,9 @@ fn a_check_that_fails_on_the_remotes_branch_is_handed_back_against_that() {
     for verb in ["merge", "pr"] {
         let shop = shop_with_remote();
         shop.work("w", "touch b");
-        shop.sh(
-            "git config messaging.check '! ls b c'; git clone -q ~/server.git ~/team; cd ~/team
-            touch c; git add c; git commit -qm theirs; git push -q",
-        );
+        shop.sh("git config messaging.check '! ls b c'; git clone -q ~/server.git ~/team; cd \
+                 ~/team
+            touch c; git add c; git commit -qm theirs; git push -q");
         assert!(shop.verb("pr w --yes").stderr.contains("messaging pr w --resolve"));
         assert_eq!(shop.waiting()["next"], "messaging pr w --resolve");
 

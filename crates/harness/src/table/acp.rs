@@ -3,7 +3,7 @@
 
 use super::{HarnessHookSpec, HarnessSpec};
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "acp",
     title: "An ACP agent",
     command: "",

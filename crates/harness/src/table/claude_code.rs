@@ -41,7 +41,7 @@ const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
 const INBOX: &str = "CLAUDE_CODE_MESSAGING_SOCKET";
 const TOKEN: &str = "CLAUDE_CODE_MESSAGING_TOKEN";
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "claude-code",
     title: "Claude Code",
     command: "claude",

@@ -25,7 +25,7 @@ pub use sandbox::has_live_web_search;
 
 const FOLDER: &str = "CODEX_HOME";
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "codex",
     title: "Codex",
     command: "codex",

@@ -33,7 +33,7 @@ const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
 /// The longest time from a typed `/clear` to the start of the new conversation's server.
 const CLEARED_WITHIN: Duration = Duration::from_secs(60);
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "copilot",
     title: "Copilot CLI",
     command: "copilot",

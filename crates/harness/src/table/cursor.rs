@@ -12,7 +12,7 @@ use crate::settings::{
     HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
 };
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "cursor",
     title: "Cursor",
     command: "cursor",

@@ -37,7 +37,7 @@ use crate::version::{HarnessVersion, SupportedHarnessVersions};
 /// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
 const HOME: &str = "GEMINI_CLI_HOME";
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "gemini",
     title: "Gemini CLI",
     command: "gemini",

@@ -18,7 +18,7 @@ use crate::settings::{
 };
 use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "opencode",
     title: "OpenCode",
     command: "opencode",

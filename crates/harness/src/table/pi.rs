@@ -23,7 +23,7 @@ use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 const FOLDER: &str = "PI_CODING_AGENT_DIR";
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "pi",
     title: "pi",
     command: "pi",

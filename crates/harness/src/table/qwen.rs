@@ -33,7 +33,7 @@ const IDLE: &str = "idle_prompt";
 /// What the result of a command says after the person's Ctrl+B.
 const PROMOTED: &str = "promoted to background as ";
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "qwen",
     title: "Qwen Code",
     command: "qwen",

@@ -8,7 +8,7 @@ use crate::settings::{
     HarnessSettingsFile, McpServerEntryFormat, SettingsFileFormat, SetupScope, UserSettingsDirs,
 };
 
-pub(super) const ROW: HarnessSpec = HarnessSpec {
+pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "zed",
     title: "Zed",
     command: "zed",

@@ -58,29 +58,30 @@ fn silent_hook_logs_its_cause_only_when_asked() {
 
 #[test]
 fn unusable_file_is_named_with_its_cause() {
-    let (house, alice) = E2eFixture::alice_alone();
-    alice.ok(&["spawn", "--name", "w", "--wait", "--", "/bin/echo"]);
-    let mut agent = TestMcpAgent::start(&house, &alice, "api");
-    agent.call("contacts", serde_json::json!({}));
-    assert_hook_logs(&alice, PROMPT, "session.register");
-
     for (obstacle, cause) in
-        [("mkdir $file", "not a private file"), ("ln -s $file $file", "symbolic links")]
+        [("mkdir $file", "not a private file"), ("ln -s $PWD/$file $file", "symbolic links")]
     {
-        let files = "$PWD/harness/*.shown $PWD/harness/logs/*.log $PWD/logs/messagingd.log";
-        let script = format!("for file in {files}; do rm -r $file; {obstacle}; done");
-        assert!(
-            Command::new("sh")
-                .args(["-ec", &script])
-                .current_dir(alice.home())
-                .status()
-                .unwrap()
-                .success()
-        );
+        let (house, alice) = E2eFixture::alice_alone();
+        let obstruct = |files: &str| {
+            let script = format!("for file in {files}; do rm $file; {obstacle}; done");
+            let mut shell = Command::new("sh");
+            assert!(
+                shell.args(["-ec", &script]).current_dir(alice.home()).status().unwrap().success()
+            );
+        };
 
-        assert_hook_logs(&alice, PROMPT, cause);
+        alice.ok(&["spawn", "--name", "w", "--wait", "--", "/bin/echo"]);
+        obstruct("harness/logs/*.log logs/messagingd.log");
         assert!(alice.run(&["log", "w"]).stderr.contains(cause));
         assert!(alice.run(&["doctor"]).stdout.contains("messagingd.log: "));
+
+        let mut agent = TestMcpAgent::start(&house, &alice, "api");
+        agent.call("contacts", serde_json::json!({}));
+        assert_hook_logs(&alice, PROMPT, "session.register");
+        for files in ["harness/*.shown", "harness/*.seat"] {
+            obstruct(files);
+            assert_hook_logs(&alice, PROMPT, cause);
+        }
     }
 }
 

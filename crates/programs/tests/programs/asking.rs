@@ -111,7 +111,7 @@ fn a_device_that_is_not_set_up_says_so() {
 }
 
 #[test]
-fn a_device_that_was_removed_is_told_to_leave_first() {
+fn a_device_that_was_removed_is_told_how_to_join_again() {
     let daemon = FakeDaemon::start(|method, _| match method {
         "daemon.status" => Step::Result(status(false)),
         "daemon.health" => Step::Result(health()),
@@ -119,7 +119,7 @@ fn a_device_that_was_removed_is_told_to_leave_first() {
         _ => Step::Result(json!({"kind": "roster", "binding": "removed"})),
     });
     let said = with(&daemon, &["status"]).stdout;
-    assert!(said.contains("team leave") && !said.contains("not set up"), "{said}");
+    assert!(said.contains("messaging join -") && !said.contains("not set up"), "{said}");
 }
 
 #[test]

@@ -48,16 +48,24 @@ pub fn prepare(folder: &Path) -> bool {
 /// Like [`prepare`], but says why the folder is not usable.
 pub fn create(folder: &Path) -> Result<(), PathError> {
     files::create_private_folders(folder).with_path("create", folder)?;
-    if !is_usable(folder) {
-        return Err(PathError::new("use", folder, io::Error::other("not a private folder")));
-    }
-    Ok(())
+    require_private(folder).with_path("use", folder)
 }
 
 /// Whether a folder is a real directory that is private to this user.
 #[must_use]
 pub fn is_usable(folder: &Path) -> bool {
-    access::of_path(folder).is_ok_and(|found| found.is_directory() && found.is_private())
+    match require_private(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => false,
+        checked => checked.with_path("use", folder).ok_or_log("open the session folder").is_some(),
+    }
+}
+
+fn require_private(folder: &Path) -> io::Result<()> {
+    let found = access::of_path(folder)?;
+    if !found.is_directory() || !found.is_private() {
+        return Err(io::Error::other("not a private folder"));
+    }
+    Ok(())
 }
 
 /// Reads a private file in the folder. Returns `None` if it is missing, not private or too long.

@@ -37,6 +37,7 @@ use messaging_core::random::Random;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::shapes::{InboxItem, SessionState};
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::log::diagnostics::elapsed_ms;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -311,9 +312,11 @@ impl HookHandler<'_> {
                     || find().inspect(|session_file| _ = self.remove_failed_ticket(session_file));
                 self.guard_outdated_servers_text(|| session_file.clone());
                 // A folder that cannot be read or written has already denied the turn's calls.
-                let _ = self.update_guard_without_prompt(|| session_file.clone());
+                self.update_guard_without_prompt(|| session_file.clone())
+                    .ok_or_log("update the guard");
                 // The turn's other events record it again after a failure.
-                let _ = self.record_guarded_ids(&self.event.conversation);
+                self.record_guarded_ids(&self.event.conversation)
+                    .ok_or_log("record a guarded turn");
                 match self.event.is_subagents {
                     true => {
                         _ = find().and_then(|session_file| self.report_activity_only(&session_file))

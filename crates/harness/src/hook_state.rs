@@ -193,19 +193,20 @@ impl LockedHookState {
     /// session holds the lock.
     #[must_use]
     pub fn open(path: &Path) -> Option<Self> {
-        let mut locked = FileLockGuard::take(folder::open(path, true)?).ok()?;
-        let hook_state = parse(folder::read_open(locked.file()));
-        Some(Self { locked, shown: hook_state })
+        Self::open_by(path, Instant::now())
     }
 
     /// Like `open`, but waits until `until` for another hook of the session to finish.
     pub(crate) fn open_by(path: &Path, until: Instant) -> Option<Self> {
-        loop {
-            match Self::open(path) {
-                None if Instant::now() < until => std::thread::sleep(Duration::from_millis(1)),
-                held => return held,
+        let mut locked = loop {
+            match FileLockGuard::take(folder::open(path, true)?) {
+                Err(_) if Instant::now() < until => std::thread::sleep(Duration::from_millis(1)),
+                taken => break taken.ok_or_log("lock the hook's state")?,
             }
-        }
+        };
+
+        let hook_state = parse(folder::read_open(locked.file()));
+        Some(Self { locked, shown: hook_state })
     }
 
     /// Writes the state to the file.

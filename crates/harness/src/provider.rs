@@ -75,6 +75,12 @@ pub enum ProviderError {
     AgentWritable(PathBuf),
 }
 
+impl From<ProviderError> for std::io::Error {
+    fn from(error: ProviderError) -> Self {
+        Self::other(error)
+    }
+}
+
 impl ProviderError {
     fn syntax(file: &Path) -> Self {
         Self::Unreadable(file.to_owned(), "invalid syntax".into())

@@ -6,6 +6,7 @@
 use messaging_client::Place;
 use messaging_core::ids::SessionName;
 use messaging_ipc::scalars::SessionKey;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use crate::guard::state::GuardFiles;
 use crate::session_file::{self, SessionFileRecord};
@@ -112,7 +113,7 @@ impl SessionFacts {
         if let Some(files) = &self.files
             && self.name().as_ref() != Some(name)
         {
-            let _ = files.record_name(&self.key, name);
+            files.record_name(&self.key, name).ok_or_log("record the agent's name");
         }
     }
 
@@ -131,7 +132,7 @@ impl SessionFacts {
         if !holds {
             files.take_mark(self.owner(fact), &mark);
         } else if !self.has(fact) {
-            let _ = files.set_mark(self.owner(fact), &mark);
+            files.set_mark(self.owner(fact), &mark).ok_or_log("write a mark");
         }
     }
 

@@ -486,7 +486,7 @@ fn of_ancestors_in(
 }
 
 fn read(path: &Path) -> Option<SessionFileRecord> {
-    serde_json::from_str(&folder::read(path)?).ok()
+    serde_json::from_str(&folder::read(path)?).ok_or_log("parse a session file")
 }
 
 /// Returns the prefix of session file names, which is specific to one daemon on one boot of one
@@ -540,7 +540,9 @@ fn parse_name(name: &str) -> Option<SessionFileName<'_>> {
 
 /// Lists a scope's session files in number order, each as its host and file name.
 fn list_file_names(folder: &Path, scope: &str) -> Vec<(ProcessIdentity, String)> {
-    let Ok(entries) = std::fs::read_dir(folder) else { return Vec::new() };
+    let Some(entries) = std::fs::read_dir(folder).ok_or_log("list the session files") else {
+        return Vec::new();
+    };
     let files = entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok());
     let parse_entry = |file: String| {
         let SessionFileName { host, number, .. } =

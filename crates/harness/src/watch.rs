@@ -100,10 +100,12 @@ fn watch_unreported_turn_ends(
             is_running = true;
             let Some(turn_end) = silent_end(&session_file, &turn) else { continue };
 
-            let has_window = turn.transcript().is_some_and(|(path, _)| !codex::is_headless(path));
+            let needs_waiter = wake
+                && harness.row().wake == Some(WakeMethod::Queue)
+                && turn.transcript().is_some_and(|(path, _)| !codex::is_headless(path));
             direct::end_turn(harness, place, &session_file, &conversation, turn, turn_end);
             // Otherwise the stop hook starts this waiter.
-            if wake && has_window && harness.row().wake == Some(WakeMethod::Queue) {
+            if needs_waiter {
                 let home_location = place.clone();
                 std::thread::spawn(move || {
                     codex::waiter::wait(&home_location, &session_file.shown)

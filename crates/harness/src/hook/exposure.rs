@@ -15,6 +15,7 @@ use messaging_ipc::current::call::GuardExposure;
 use messaging_ipc::exposure::{Exposure, ReportExposure};
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 
 use super::{CALLS, HookHandler, HookPrintFn};
@@ -45,7 +46,7 @@ impl HookHandler<'_> {
             && let Some((files, id)) = self.guard_files().zip(self.event.call_id.as_ref())
         {
             // After a failure the call counts as unjudged.
-            let _ = files.set_mark(&self.event.conversation, &judged_mark(id));
+            files.set_mark(&self.event.conversation, &judged_mark(id)).ok_or_log("write a mark");
         }
     }
 
@@ -89,7 +90,7 @@ impl HookHandler<'_> {
             }
             HookEventKind::Start { .. } | HookEventKind::Prompt(_) | HookEventKind::Interrupt => {
                 // A folder that cannot be read or written denies the guarded calls.
-                let _ = self.check_between_turns(&files, find().as_ref());
+                self.check_between_turns(&files, find().as_ref()).ok_or_log("check the transcript");
                 Ok(false)
             }
             _ => Ok(false),
@@ -222,7 +223,7 @@ impl HookHandler<'_> {
 
         for parent in parents {
             // One damaged guard must not hide the other conversations.
-            let _ = self.check_transcript(files, &parent);
+            self.check_transcript(files, &parent).ok_or_log("check the transcript");
             if let Some(exposure) = files.read_exposure(&parent)? {
                 return files.record_exposure(conversation, &exposure);
             }

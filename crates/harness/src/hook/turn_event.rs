@@ -195,13 +195,15 @@ impl HookHandler<'_> {
         }
         let conversation = shown.conversation.clone().unwrap_or_default();
         // After a failure, the hook before a tool tries again.
-        let _ = self.record_session(session_file, &conversation);
+        self.record_session(session_file, &conversation).ok_or_log("record the session");
         if let HookEventKind::Prompt(prompt) = &event.kind {
             // After a failure the guard stays, and the next prompt tries again.
-            let _ = self.update_guard_at_prompt(session_file, &conversation, prompt, step.seals);
+            self.update_guard_at_prompt(session_file, &conversation, prompt, step.seals)
+                .ok_or_log("update the guard");
         }
         // A folder that cannot be written has already denied the call.
-        let _ = self.record_guarded_background(&session_file.record.key, shown);
+        self.record_guarded_background(&session_file.record.key, shown)
+            .ok_or_log("record a guarded turn");
         if matches!(event.kind, HookEventKind::Stop { .. }) {
             shown.set_background(&event.background, clock::wall());
         }

@@ -30,6 +30,7 @@ const RECORDS_FOLDER: &str = "providers";
 /// The age at which the record of a closed window is deleted.
 const RECORD_AGE: Duration = Duration::from_secs(90 * 86_400);
 const FIRST_LINE_BYTES: u64 = 1 << 20;
+const READ_STEP: &str = "read the provider's settings";
 /// Reads any file, because its settings are only compared.
 const READER: SettingsReader<'static> = SettingsReader { is_agent_writable: &|_| false };
 
@@ -105,10 +106,11 @@ impl WindowProvider {
             if !arguments.iter().any(|argument| argument == "exec" || argument == "e") {
                 variables.remove(codex::API_KEY);
             }
-            let settings = CodexSettings::read(&variables, &arguments, READER).ok()?;
+            let settings =
+                CodexSettings::read(&variables, &arguments, READER).ok_or_log(READ_STEP)?;
             (settings.route(), account::of_codex(&settings, READER)?)
         } else {
-            claude_code::add_region(&mut variables, READER).ok()?;
+            claude_code::add_region(&mut variables, READER).ok_or_log(READ_STEP)?;
             (claude_code::route(&variables), claude_window_account(host, variables.clone())?)
         };
         Some(Self {
@@ -122,10 +124,13 @@ impl WindowProvider {
 /// Returns the account of a fresh answer that this process prepares.
 fn own_account(harness: Harness, variables: &Variables) -> Option<String> {
     if harness == Harness::Codex {
-        return account::of_codex(&CodexSettings::read(variables, &[], READER).ok()?, READER);
+        return account::of_codex(
+            &CodexSettings::read(variables, &[], READER).ok_or_log(READ_STEP)?,
+            READER,
+        );
     }
 
-    let mut settings = ClaudeSettings::read(variables, READER).ok()?;
+    let mut settings = ClaudeSettings::read(variables, READER).ok_or_log(READ_STEP)?;
     settings.remove_declined_key();
     account::of_claude_code(&settings)
 }
@@ -138,7 +143,8 @@ fn claude_window_account(host: ProcessIdentity, mut inherited: Variables) -> Opt
             .ok()?;
     let variables = host.variables().into_iter().chain(inherited.clone()).collect();
     let arguments = host.arguments();
-    let mut settings = ClaudeSettings::of_window(&variables, &project, &arguments, READER).ok()?;
+    let mut settings =
+        ClaudeSettings::of_window(&variables, &project, &arguments, READER).ok_or_log(READ_STEP)?;
     settings.variables.extend(inherited);
 
     let is_headless = arguments.iter().any(|argument| {

@@ -13,6 +13,7 @@ use messaging_ipc::latest;
 use messaging_ipc::params::news::WaitForNews;
 use messaging_ipc::results::news::Waited;
 use messaging_ipc::window::{LineTiming, WaitOutcome, WindowDisplay};
+use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{HOOK, RETRY};
 use crate::form;
@@ -112,7 +113,7 @@ fn call_daemon(
             LockedHookState::open_by(&session_file.shown, Instant::now() + HOOK)
     {
         locked_state.shown.was_cleared = false;
-        let _ = locked_state.save();
+        locked_state.save().ok_or_log("save the hook's state");
     }
 
     let peer_turns = window.is_some_and(|harness| harness.row().wake == Some(WakeMethod::Plugin));

@@ -29,6 +29,7 @@ fn assert_hook_logs(device: &E2eDevice, input: &str, expected: &str) {
         log.contains(expected) && log.contains("hook.ended") && !log.contains("PRIVATE"),
         "{log}"
     );
+    assert!(log.lines().count() < 50, "a retry floods the log");
     fs::remove_file(path).unwrap();
 }
 

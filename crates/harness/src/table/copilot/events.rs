@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_runtime::group;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
@@ -96,10 +97,12 @@ pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json
 fn read_recent_events(path: &Path) -> Vec<CopilotEvent> {
     let mut tail = Vec::new();
     // A transcript that cannot be read has no events.
-    let _ = File::open(path).and_then(|mut file| {
+    let read_result = File::open(path).and_then(|mut file| {
         file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL_BYTES)))?;
         file.take(TAIL_BYTES).read_to_end(&mut tail)
     });
+    read_result.ok_or_log("read the transcript");
+
     let lines = tail.rsplit(|byte| *byte == b'\n');
     let lines = lines.filter_map(|line| serde_json::from_slice::<CopilotEventLine>(line).ok());
     lines.filter(|line| line.agent_id.is_none()).map(|line| line.event).collect()

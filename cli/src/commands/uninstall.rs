@@ -17,6 +17,7 @@ use messaging_ipc::shapes::Worker;
 use messaging_runtime::files::{self, PathError};
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_web::WebSettings;
+use messaging_worker::offer::OffersFile;
 use messaging_worker::{Worktree, WorktreeRegistry, worktrees};
 use serde_json::{Value, json};
 
@@ -74,9 +75,19 @@ impl UninstallArgs {
         check_merges()?;
 
         let plans = plan_harness_removals(context, &home)?;
-        let service = DaemonUserService::of(context, None)
-            .ok()
-            .filter(|service| service.read_installed_file().is_ok_and(|text| text.is_some()));
+        let warn = |cause: &str| {
+            context.print_to_stderr(&format!("Warning: {cause}, so it is not removed.\n"))
+        };
+        let service = DaemonUserService::of(context, None).ok().filter(|service| {
+            matches!(
+                service.read_installed_file().inspect_err(|fault| warn(&fault.message)),
+                Ok(Some(_))
+            )
+        });
+        if !should_purge && let Err(error) = OffersFile::read(&home) {
+            warn(&error.0);
+        }
+
         let is_running = control::is_running(context).await?;
         let workers = if is_running { list_workers(context).await } else { Vec::new() };
         let running_worker_names: Vec<_> = workers

@@ -426,6 +426,9 @@ impl HarnessCheckTarget<'_> {
                 &format!("{title} cannot read line {line} of {}", display_path(&path)),
                 "remove the trailing comma or the comment there.",
             ),
+            HooksDisabledReason::Unreadable(error) => {
+                self.warn("settings_invalid", &error.to_string(), error.remedy())
+            }
             HooksDisabledReason::Hooks => self.warn(
                 "hooks_untrusted",
                 &format!("{title} skips the hooks until they are trusted and enabled"),

@@ -43,11 +43,19 @@ pub(super) async fn run_platform_checks(
                 Some(Cause::TurnedAway | Cause::Clock | Cause::RosterForked | Cause::Behind)
             )
     });
-    let service = DaemonUserService::of(context, None)
-        .ok()
-        .and_then(|service| Some((service.read_installed_file().ok()??, service)));
 
     let mut checks = Vec::new();
+    let service = DaemonUserService::of(context, None).ok().and_then(|service| {
+        match service.read_installed_file() {
+            Ok(text) => Some((text?, service)),
+            // The person maintains this file.
+            Err(_) if std::fs::read(&service.file).is_ok() => None,
+            Err(fault) => {
+                checks.push(DoctorCheck::warn("service", fault.message, fault.remedy));
+                None
+            }
+        }
+    });
     checks.extend(
         shared_home_warning(home).map(|found| {
             DoctorCheck::warn("filesystem", found, LOCAL_HOME).with_code("shared_home")

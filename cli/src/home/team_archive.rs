@@ -102,8 +102,12 @@ pub(super) fn archive(home: &Path) -> io::Result<PathBuf> {
     let mut names: Vec<PathBuf> = FILES.map(PathBuf::from).into();
     for folder in folders {
         disk::create_private_folders(&partial_dir.join(folder))?;
-        let entries = fs::read_dir(home.join(folder)).into_iter().flatten().flatten();
-        names.extend(entries.map(|entry| Path::new(folder).join(entry.file_name())));
+        let source = home.join(folder);
+        if !disk::is_gone(&source) {
+            for entry in fs::read_dir(&source).with_path("read", &source)? {
+                names.push(Path::new(folder).join(entry?.file_name()));
+            }
+        }
     }
 
     for name in names.iter().filter(|name| home.join(name).is_file()) {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use messaging_client::Place;
 use messaging_core::ids::Ulid;
 use messaging_harness::folder;
+use messaging_runtime::files::PathError;
 
 use super::{guarded_log_path, log_path};
 
@@ -29,8 +30,11 @@ pub fn read_guarded_log_end(place: &Place, task: &Ulid, bytes: usize) -> Option<
 }
 
 fn read_end(path: Option<PathBuf>, bytes: usize) -> io::Result<String> {
-    let file = path.and_then(|path| folder::open(&path, false));
-    let mut file = file.ok_or_else(|| io::Error::other("the worker has no log"))?;
+    let path = path.unwrap_or_default();
+    let mut file = folder::try_open(&path, false).map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => io::Error::new(error.kind(), "the worker has no log"),
+        _ => PathError::new("open", &path, error).into(),
+    })?;
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(bytes as u64)))?;
 
     let mut tail_bytes = Vec::new();

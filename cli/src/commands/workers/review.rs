@@ -1,7 +1,7 @@
 //! `messaging workers logs`, and what the commands that show a worker's text share.
 //! Spec: §11 "Workers"
 
-use std::io::{self, Read as _};
+use std::io::{self, ErrorKind, Read as _};
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
@@ -29,7 +29,7 @@ pub(super) async fn print_logs(
     let path = messaging_worker::log_path(&socket_location, &worker.task).unwrap_or_default();
     let mut file = folder::try_open(&path, false).map_err(|error| {
         let message = match error.kind() {
-            std::io::ErrorKind::NotFound => format!("worker {} has no log", worker.name),
+            ErrorKind::NotFound => format!("worker {} has no log", worker.name),
             _ => PathError::new("open", &path, error).to_string(),
         };
         let remedy = format!("see its result with `messaging workers show {}`.", worker.name);
@@ -37,11 +37,14 @@ pub(super) async fn print_logs(
     })?;
 
     let runs = WorkerRunRecord::of(&socket_location, worker.clone()).earlier.into_iter();
-    let mut earlier_logs: Vec<_> = runs
-        .filter_map(|run| {
-            Some((run.task, read_log_end(&socket_location, &run.task, usize::MAX).ok()?))
-        })
-        .collect();
+    let mut earlier_logs = Vec::new();
+    for run in runs {
+        match read_log_end(&socket_location, &run.task, usize::MAX) {
+            Ok(log) => earlier_logs.push((run.task, log)),
+            Err(error) if error.kind() == ErrorKind::NotFound => {}
+            Err(error) => context.print_note(&format!("An earlier run is left out: {error}.")),
+        }
+    }
 
     let mut pending_bytes = Vec::new();
     let mut has_ended = worker.result.is_some() || !follow;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use crate::settings::{HarnessSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
+use messaging_runtime::files::PathError;
 use serde_json::{Value, json};
 use toml_edit::{DocumentMut, Item};
 
@@ -25,6 +26,8 @@ pub enum HooksDisabledReason {
     Managed(&'static str, PathBuf),
     /// The harness rejects this file because of a trailing comma or a comment in this line.
     Syntax(usize, PathBuf),
+    /// A file that decides it cannot be read.
+    Unreadable(PathError),
     /// The hooks are not trusted in Codex, or have changed since they were trusted.
     Hooks,
     /// The harness does not trust this folder.
@@ -94,8 +97,12 @@ impl InstalledHarnessSetup {
             SettingsFileFormat::Gemini => {
                 let checks_folder_trust =
                     get(&user, &["security", "folderTrust", "enabled"]) != json!(false);
-                let rules =
-                    get(&read_or_empty(&user_path.with_file_name("trustedFolders.json")), &[]);
+                let rules = match files::read(&user_path.with_file_name("trustedFolders.json")) {
+                    Err(files::SettingsFileError::Io(error)) if checks_folder_trust => {
+                        return Some(HooksDisabledReason::Unreadable(error));
+                    }
+                    text => get(&text.unwrap_or_default().unwrap_or_default(), &[]),
+                };
                 (checks_folder_trust && !gemini_trusts(&rules, folder))
                     .then(|| HooksDisabledReason::Folder(folder.to_owned()))
             }

@@ -121,7 +121,7 @@ pub(crate) async fn rejoin(
                           attack would look the same. Compare the fingerprint with the one from \
                           its operator. Your history moves to an archive, and this device gets \
                           new keys.";
-    if !context.confirm(confirm_prompt).await? {
+    if !context.confirm(&team_archive::with_workers_warning(context, confirm_prompt)?).await? {
         return Ok(false);
     }
     let archive = display_path(&team_archive::archive_and_restart(context, None).await?);

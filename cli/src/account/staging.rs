@@ -99,7 +99,7 @@ impl SignInStep {
                 clear_staging(context, &staging).await?;
                 switch::start_staging(context, &staging).await?;
             }
-            context.print_note(PLAN);
+            context.print_note(&crate::home::team_archive::with_workers_warning(context, PLAN)?);
         }
         Ok(Some(staging))
     }

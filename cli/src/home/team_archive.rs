@@ -12,6 +12,7 @@ use messaging_ipc::latest::{Cause, DaemonStatus};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, RealmKind};
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
+use messaging_worker::WorkerRunRecord;
 
 use crate::config_file::ConfigFile;
 use crate::context::{CliContext, DaemonLink};
@@ -45,6 +46,20 @@ pub(crate) async fn is_team_unusable(
             link.call::<call::DeviceStatus>(&Nothing {}).await?.binding == Binding::Removed
         }
     })
+}
+
+/// Returns a sentence that names the running workers, because archiving their team stops them.
+pub(crate) fn workers_warning(context: &CliContext) -> Result<Option<String>, CliError> {
+    let records = WorkerRunRecord::all_unclosed(&context.socket_location()?);
+    let running = records.iter().filter(|record| record.worker.result.is_none());
+    let names: Vec<_> = running.map(|record| record.worker.name.as_str()).collect();
+    Ok((!names.is_empty())
+        .then(|| format!("Archiving stops your running workers: {}.", names.join(", "))))
+}
+
+/// Adds [`workers_warning`] to a text about archiving.
+pub(crate) fn with_workers_warning(context: &CliContext, text: &str) -> Result<String, CliError> {
+    Ok(workers_warning(context)?.map_or(text.to_owned(), |warning| format!("{text} {warning}")))
 }
 
 /// Archives the team and starts the daemon without one. Returns the archive's folder.

@@ -21,7 +21,7 @@ use crate::control::startup::DaemonStartupPlan;
 use crate::devices::inviter::{self, InvitingDevice};
 use crate::error::CliError;
 use crate::home::switch;
-use crate::home::team_archive::{invalid_state_error, is_team_unusable};
+use crate::home::team_archive::{invalid_state_error, is_team_unusable, workers_warning};
 use crate::input::PastedInput;
 use crate::team::only_person::OnePersonTeam;
 use crate::team::{self, reach, relay, token};
@@ -229,6 +229,7 @@ pub(crate) struct InitTeamPlan {
     replaced_team: Option<OnePersonTeam>,
     /// Whether the invite has an access token that the home lacks.
     has_new_token: bool,
+    workers_warning: Option<String>,
 }
 
 impl InitTeamPlan {
@@ -293,6 +294,7 @@ impl InitTeamPlan {
 
         let membership = Self {
             replaced_team,
+            workers_warning: workers_warning(context)?,
             has_new_token: options
                 .invite
                 .as_ref()
@@ -381,6 +383,12 @@ impl InitTeamPlan {
                  change that)"
             )),
             _ => {}
+        }
+        let may_archive = matches!(state, HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)
+            || self.replaced_team.is_some()
+            || self.is_rejoining;
+        if self.options.invite.is_some() && may_archive {
+            steps.extend(self.workers_warning.clone());
         }
         if self.has_new_token {
             steps.push("Save the invitation's access token for its rendezvous server".to_owned());

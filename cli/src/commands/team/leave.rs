@@ -97,7 +97,7 @@ async fn confirm_and_archive(
     question: &str,
     own_team: Option<&OnePersonTeam>,
 ) -> Result<CliOutput, CliError> {
-    if !context.confirm(question).await? {
+    if !context.confirm(&team_archive::with_workers_warning(context, question)?).await? {
         return Ok(CliOutput::declined());
     }
     if own_team.is_some()

@@ -126,3 +126,15 @@ def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(la
     ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
     lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
     assert until(lambda: len(lab.alice.cli("team", "list")["members"]) == 2)
+
+
+@pytest.mark.parametrize("command", ["team leave", "join - --no-service <ticket", "init --no-service --join - <ticket"])
+def test_each_way_to_archive_a_team_names_the_workers_that_it_stops(lab, command):
+    lab.bob.cli("spawn", "--name", "done", "--wait", "--", "true")
+    lab.bob.cli("spawn", "--name", "busy", "--", "tail", "-f", "/dev/null")
+    lab.bob.cli("team", "leave", "--yes")
+    (lab.bob.work / "ticket").write_text(lab.alice.cli("team", "invite", "bob")["ticket"])
+
+    terminal = Terminal(lab.bob)
+    terminal.type(f"messaging {command}")
+    assert terminal.shows("workers: busy."), terminal.screen

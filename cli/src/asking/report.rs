@@ -166,6 +166,11 @@ pub(super) async fn build_outcome_report(
                          no such agent\n"
                     )
                 }
+                (_, Some(Code::NotMember | Code::UnknownDevice)) if context.prints_for_person() => {
+                    format!(
+                        "ended: {recipient} cannot answer, because a device left or was removed\n"
+                    )
+                }
                 (_, Some(code)) => {
                     if matches!(code, Code::Refused | Code::RequestRequired)
                         && let Some(remedy) =

@@ -79,6 +79,26 @@ pub(crate) fn expire(
     chats::expire(engine, cx)
 }
 
+/// Rejects the mail that waited for approval on a removed device, where nobody can allow it now.
+pub(crate) fn on_device_removed(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    device: &MachineId,
+) -> Result<(), StoreError> {
+    // A device that has only replaced its keys keeps its requests.
+    if engine.realm.successor(device).is_some() || engine.is_this_device(device) {
+        return Ok(());
+    }
+
+    let code = engine.realm.unknown_device_code();
+    for id in sent::held_by(cx.tx, device)? {
+        if !sent::was_approved(cx.tx, &id)? {
+            advance(engine, cx, &id, Stage::Rejected, Some(code))?;
+        }
+    }
+    Ok(())
+}
+
 /// Applies a receipt that `from` signed, and ignores one for mail that was not sent to that device.
 ///
 /// Spec: §5 "Counterpart binding". Returns whether the receipt matched.

@@ -41,6 +41,7 @@ pub(crate) fn on_device_removed(
     chats::on_device_removed(engine, cx, &device.machine)?;
     chats::remove_departed_person(engine, cx, &device.person, Some(&device.machine))?;
     crate::agents::tasks::endings::on_device_removed(engine, cx, &device.machine)?;
+    crate::agents::stages::on_device_removed(engine, cx, &device.machine)?;
     crate::people::consent::names::on_device_left(engine, cx, device)?;
     stop_if_removed(engine, cx)
 }

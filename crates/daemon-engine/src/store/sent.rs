@@ -169,6 +169,12 @@ pub(crate) fn overdue(
     )
 }
 
+/// Returns the messages that a device has reported as held.
+pub(crate) fn held_by(view: &StoreReader<'_>, device: &MachineId) -> Result<Vec<Ulid>, StoreError> {
+    let sql = "SELECT id FROM sent WHERE settled_at IS NULL AND stage = 'held' AND to_device = ?1";
+    view.rows(sql, [device.as_str()], |row| ColumnReader::of(row).parse_text())
+}
+
 /// Whether a message to a device is neither delivered nor refused, as far as this device knows.
 pub(crate) fn awaits_receipt(
     view: &StoreReader<'_>,

@@ -90,6 +90,13 @@ pub(crate) fn withdraw_mail(
     me: &RealmDevice,
     mail: &SentRow,
 ) -> CallResult<()> {
+    // The removed device cannot be asked, but the person must learn that it has the text.
+    if mail.code == Some(engine.realm.unknown_device_code())
+        && mail.history.iter().any(|change| change.stage == Stage::Held)
+    {
+        withdrawals::insert(cx.tx, &mail.id, &mail.to_device, &mail.to_person, &mail.to_label)?;
+        return Ok(mail_deletion::erase_sent_text(engine, cx, mail)?);
+    }
     if mail.stage == Stage::Rejected {
         return Err(CallError::refused(
             Code::InvalidState,

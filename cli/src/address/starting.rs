@@ -39,7 +39,9 @@ pub(crate) async fn parse_starting_agent(
     }
 
     let Ok(link) = context.connect().await else { return Ok(recipient) };
-    if super::person::find_person(&link, recipient.clone()).await.is_ok() {
+    if super::person::find_person(&link, recipient.clone()).await.is_ok()
+        || super::own_person(&link).await.is_err()
+    {
         return Ok(recipient);
     }
 

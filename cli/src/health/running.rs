@@ -46,7 +46,7 @@ pub(super) fn run_daemon_checks(
         // Listed before the relay check, because a duplicate instance disconnects this one from the
         // relay.
         check_duplicate_instance(overview.status.twin_since.is_some()),
-        check_relay(overview, screen),
+        check_relay(overview, device.binding, screen),
         realm_check,
         check_key_rotation(overview),
     ];
@@ -256,7 +256,11 @@ const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static 
     }
 }
 
-fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorCheck {
+fn check_relay(
+    overview: &StatusCommandData,
+    binding: Binding,
+    screen: &OutputSettings,
+) -> DoctorCheck {
     let relay = &overview.status.relay;
     let Some(url) = &relay.url else {
         let no_relay_message =
@@ -273,6 +277,9 @@ fn check_relay(overview: &StatusCommandData, screen: &OutputSettings) -> DoctorC
             "relay",
             format!("{relay_name}, connects once this device is signed in"),
         );
+    }
+    if binding == Binding::Removed {
+        return DoctorCheck::ok("relay", format!("{relay_name}, no longer used by this device"));
     }
     if keys_are_missing(overview) {
         let message = format!("{relay_name}, cannot connect without this device's keys");

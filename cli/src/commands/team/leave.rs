@@ -1,8 +1,10 @@
 //! `messaging team leave`.
 //! Spec: §11
 
+use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
+use messaging_ipc::latest::ListRequests;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::team::OneMachine;
 use messaging_ipc::shapes::RelayState;
@@ -70,10 +72,17 @@ impl TeamLeaveArgs {
         let own = team.members.iter().find(|member| member.own.is_some());
         let own_member =
             own.ok_or_else(|| CliError::new(Code::NotMember, "this device is not in a team"))?;
-        let confirm_prompt = format!(
+        let mut confirm_prompt = format!(
             "Leave the team {}. This device cannot rejoin with its current keys, and `messaging log` stops working. To keep your messages, first use `messaging export`.",
             messaging_core::peer_text::one_line(team.name.as_str(), 80)
         );
+        let waiting = link.call::<call::RequestList>(&ListRequests::default()).await;
+        if let Ok(count @ 1..) = waiting.map(|list| list.requests.len()) {
+            confirm_prompt += &format!(
+                " You lose {} in `messaging request list`, which no export includes.",
+                count_with_noun(count as u64, "request")
+            );
+        }
         if !context.confirm(&confirm_prompt).await? {
             return Ok(CliOutput::declined());
         }

@@ -9,6 +9,7 @@ use messaging_ipc::results::notice::{NoticeSubscribed, NoticesAcked};
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::people::notices;
+use crate::realm::home::MemberStatus;
 use crate::realm::host::CallAuthorization;
 use crate::store::notices as rows;
 use crate::turn::ctx::TurnContext;
@@ -58,6 +59,10 @@ pub(super) fn list(
         response.notices.push(notice);
     }
     response.counts = notices::counts(cx.tx, cx.wall())?;
+    // A removed device can neither list nor answer its requests.
+    if engine.member_status() == MemberStatus::Removed {
+        response.counts.requests = 0;
+    }
     Ok(HandlerResponse::Now(response))
 }
 

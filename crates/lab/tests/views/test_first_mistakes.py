@@ -116,12 +116,20 @@ def test_an_approval_shows_exactly_the_requests_that_it_delivers(team, answer, f
     assert shown == texts.keys() - {request["id"] for request in requests(bob)}
 
 
-def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(lab):
-    lab.bob.cli("team", "leave", "--yes")
+def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(lab, team):
+    lab.alice.cli("send", "bob/shop", "Hello.")
+    assert until(lambda: requests(lab.bob))
+    terminal = Terminal(lab.bob)
+    terminal.type("messaging team leave")
+    assert until(lambda: "lose 1 request" in " ".join(terminal.screen.split())), terminal.screen
+    terminal.type("y")
+    assert terminal.shows("left the team"), terminal.screen
+
     for command in ["status", "doctor", "agents", "inbox", "log alice", "send alice Hi", "send me Hi", "team list"]:
         ran = lab.bob.run(*command.split())
         text = ran.stdout + ran.stderr
-        assert "team leave" not in text and "device was removed" not in text, (command, text)
+        for wrong in ["team leave", "device was removed", "request list", "check the network"]:
+            assert wrong not in text, command
 
     assert "messaging join -" in lab.bob.run("status").stdout
     ticket = lab.alice.cli("team", "invite", "bob")["ticket"]

@@ -63,7 +63,11 @@ pub async fn complete_answer_preview(
     };
 
     let attention = client.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
-    let mut guard_warning = warning(place, &attention, params.id, agent);
+    let warning_for = |id, agent: &SessionName| match agent.as_str() {
+        MAILBOX => None,
+        _ => warning(place, &attention, id, agent),
+    };
+    let mut guard_warning = warning_for(params.id, agent);
     if params.all {
         let sender = attention
             .exchanges
@@ -76,18 +80,16 @@ pub async fn complete_answer_preview(
                 && other.state == ExchangeState::NeedsApproval
                 && sender.is_none_or(|sender| other.peer.person == *sender)
         });
-        guard_warning = guard_warning.or_else(|| {
-            others.find_map(|other| warning(place, &attention, other.id, &other.session))
-        });
+        guard_warning = guard_warning
+            .or_else(|| others.find_map(|other| warning_for(other.id, &other.session)));
     }
 
     let is_for_person = agent.as_str() == MAILBOX && !params.all;
     let promise = if is_for_person { FOR_PERSON } else { guard_warning.unwrap_or(GUARDED) };
     match params.answer {
-        Answer::Always if is_for_person => format!(
-            "{sentence} {NO_WAKE} {promise} Their later questions to you go straight to your inbox."
+        Answer::Always => format!(
+            "{sentence} Their later questions to you go straight to your inbox. {NO_WAKE} {promise}"
         ),
-        Answer::Always => format!("{sentence} {NO_WAKE} {promise}"),
         _ => format!("{sentence} {promise}"),
     }
 }

@@ -27,7 +27,7 @@ pub fn count_with_noun(count: u64, one: &str) -> String {
 pub const FOLLOW_UPS: &str = "up to 10 follow-ups in the next hour";
 
 /// What the answer `always` does not do.
-pub const NO_WAKE: &str = "You are still asked about each request for an idle agent, unless you use `messaging grant trust PERSON`. To undo this, use `messaging grant clear PERSON`.";
+pub const NO_WAKE: &str = "You are still asked about each request for an idle agent, unless you use `messaging grant trust PERSON`. To undo this, use `messaging grant set PERSON --ask request`.";
 
 /// Asks whether an agent may answer a question and its follow-ups.
 pub fn conversation_question(sender: &str, agent: &SessionName) -> String {

@@ -26,7 +26,7 @@ use crate::people::notices::verified_name;
 use crate::store::inbox::{self, UnseenItemFilter};
 use crate::store::request_approvals::RequestApproval;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::{exposures, request_approvals, sessions};
+use crate::store::{exposures, held, request_approvals, sessions};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
@@ -311,11 +311,8 @@ pub(crate) fn take_lines(
     let window = engine.windows.state_of(session.id);
     lines.append(&mut window.answer_lines);
     if let Some((request, _)) = window.late_answer.take() {
-        lines.push(format!(
-            "Messaging: your answer in the form changed nothing, because the request no longer \
-             waited here. If you allowed it elsewhere, `messaging deny {}` takes that back.",
-            short_id(&request)
-        ));
+        let cause = explain_late_answer(cx.tx, &request)?;
+        lines.push(format!("Messaging: your answer in the form changed nothing, because {cause}."));
     }
 
     let mut by_sender = BTreeMap::<_, Vec<_>>::new();
@@ -332,6 +329,24 @@ pub(crate) fn take_lines(
         lines.push(format!("Messaging: {sender} has {}", describe_requests(&requests, session)));
     }
     Ok(lines)
+}
+
+/// Says what became of a request while its form stayed open.
+pub(crate) fn explain_late_answer(
+    view: &StoreReader<'_>,
+    request: &Ulid,
+) -> Result<&'static str, StoreError> {
+    Ok(match inbox::by_id(view, request)? {
+        Some(item) if item.state.is_declined => "you have denied the request",
+        Some(item) if inbox::was_answered(view, &item)? => "the request has been answered",
+        Some(item) if item.state.approved.is_some() => {
+            "you allowed it elsewhere; `messaging deny` takes that back"
+        }
+        None if held::by_id(view, request)?.is_none() => {
+            "the request was denied or withdrawn, or has expired"
+        }
+        _ => "the request no longer waits in this window",
+    })
 }
 
 fn describe_requests(requests: &[&OpenExchange], window: &SessionRow) -> String {

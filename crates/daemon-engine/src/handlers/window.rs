@@ -236,7 +236,7 @@ pub(super) fn answer_form(
         }
         (.., None) => {
             engine.windows.on_late_answer(session.id, form.request);
-            return Err(not_found("the request no longer waits"));
+            return Err(not_found(windows::explain_late_answer(cx.tx, &form.request)?));
         }
         // No agent takes part, so a turn that has begun does not matter.
         (FormChoice::Write, Some(text), _) => {

@@ -159,8 +159,8 @@ def test_the_form_pages_a_long_question_and_survives_cd_and_esc(lab, too_small):
 
 @LONG
 @pytest.mark.parametrize("choice", ["Write", "Allow once", "Deny"])
-@pytest.mark.parametrize("elsewhere", ["deny {} --yes", "answer {} 8080 --yes"])
-def test_a_late_answer_in_the_form_leaves_a_line(lab, elsewhere, choice):
+@pytest.mark.parametrize("elsewhere, outcome", [("deny {} --yes", "denied"), ("answer {} 8080 --yes", "answered")])
+def test_a_late_answer_in_the_form_leaves_a_line(lab, elsewhere, outcome, choice):
     desk = Desk(lab, ClaudeCode, form=True)
     request = ask(lab)
     assert desk.window.shows(FORM), desk.window.screen
@@ -168,6 +168,7 @@ def test_a_late_answer_in_the_form_leaves_a_line(lab, elsewhere, choice):
 
     choose(desk.window, choice)
     assert desk.window.shows("your answer in the form changed nothing"), desk.window.screen
+    assert outcome in desk.window.screen and "messaging deny" not in desk.window.screen
     assert not desk.agent.model.has_request()
 
 

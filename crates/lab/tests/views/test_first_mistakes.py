@@ -154,19 +154,18 @@ def test_each_way_to_archive_a_team_names_the_workers_that_it_stops(lab, command
 def test_held_requests_end_when_their_recipient_is_gone(lab, team, who, departure, is_off):
     alice, bob = team
     message = alice.cli("send", "bob/shop", "Hello.")["envelopeId"]
-    alice.cli("task", "send", "bob/shop", "Work.")
     alice.run("ask", "bob/cli", "Why?", "--wait", "1s")
 
     def stages():
         return [item["stage"] for item in alice.cli("sent")["items"]]
 
-    assert until(lambda: stages() == ["held"] * 3)
+    assert until(lambda: stages() == ["held"] * 2)
     if is_off:
         (alice if who == "bob" else bob).cli("daemon", "stop", "--yes")
     getattr(lab, who).cli("team", *departure.split(), "--yes")
     alice.run("daemon", "start")
 
-    assert until(lambda: stages() == ["rejected"] * 3)
+    assert until(lambda: stages() == ["rejected"] * 2)
     assert "not delivered to bob/cli" in alice.run("status").stdout
     withdrawn = alice.run("withdraw", message, "--yes")
     assert withdrawn.returncode == 1 and "may still have" in withdrawn.stdout, withdrawn

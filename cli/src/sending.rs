@@ -512,8 +512,8 @@ impl MessageArgs {
             report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
         Ok(match stranger_email(&link, &sent.conversation).await {
             Some(email) => report.with_note(format!(
-                "{email} is not a contact, so the message will probably be refused.\nNext: send a \
-                 request first, with `messaging contact request {email} <text>`."
+                "{email} is not a contact, so the message will probably be refused.\n\
+                 Next: send a request first, with `messaging contact request {email} <text>`."
             )),
             None => report,
         })

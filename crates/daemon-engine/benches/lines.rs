@@ -171,8 +171,7 @@ fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
 fn write_lines(fill: &Connection, lines: u64, rng: &mut SeededRandom) {
     let mut insert = fill
         .prepare(
-            "INSERT INTO lines (seq, id, change_seq, room_kind, room_id, person, device, \
-             direction, text, fold, bytes, at,
+            "INSERT INTO lines (seq, id, change_seq, room_kind, room_id, person, device, direction, text, fold, bytes, at,
                filed_at)
              VALUES (?1, ?2, ?1, 'dm', ?3, ?4, ?5, 'in', ?6, ?6 || char(10, 10), ?7, ?8, ?8)",
         )

@@ -23,13 +23,10 @@ const LAYOUT: StoreLayout = StoreLayout {
     min_reader: 1,
     marks: &[("kind", "issuer")],
     baseline: "CREATE TABLE meta(key TEXT PRIMARY KEY, value TEXT NOT NULL);
-        CREATE TABLE keys(number INTEGER PRIMARY KEY, kid TEXT NOT NULL, x TEXT NOT NULL, seed \
-               BLOB, nbf INTEGER NOT NULL,
+        CREATE TABLE keys(number INTEGER PRIMARY KEY, kid TEXT NOT NULL, x TEXT NOT NULL, seed BLOB, nbf INTEGER NOT NULL,
             retired_at INTEGER, revoked_at INTEGER);
-        CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at \
-               INTEGER NOT NULL);
-        CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT \
-               NULL);",
+        CREATE TABLE accounts(id TEXT PRIMARY KEY, email TEXT NOT NULL, name TEXT, signed_in_at INTEGER NOT NULL);
+        CREATE TABLE deletions(number INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, at INTEGER NOT NULL);",
     migrations: &[SchemaMigration {
         schema: 2,
         // A resumed account or device keeps its row, so that a directory that rereads the feed from

@@ -26,13 +26,10 @@ pub(crate) const FENCE: &str =
 
 /// The session settings. Sequential scans are off because every statement has an index, which a
 /// plan made while the queue is empty would ignore. A commit must wait for the disk.
-const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET client_min_messages \
-                        = error;
-    SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off; SET plan_cache_mode = \
-                        force_generic_plan;
+const SETTINGS: &str = "SET application_name = 'messaging-relay loading'; SET client_min_messages = error;
+    SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off; SET plan_cache_mode = force_generic_plan;
     SET statement_timeout = 0;
-    SELECT set_config('synchronous_commit', 'on', false) WHERE \
-                        current_setting('synchronous_commit') IN ('off', 'local')";
+    SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') IN ('off', 'local')";
 /// The key of a shard's lock: 64 bits of the hash of its schema's name.
 const KEY: &str =
     "('x' || left(encode(sha256(convert_to(?1, 'UTF8')), 'hex'), 16))::bit(64)::bigint";
@@ -115,8 +112,7 @@ impl PostgresConfig {
         }
         let schema_usable_sql = "SELECT 1 WHERE coalesce(
             (SELECT has_schema_privilege(space.oid, 'USAGE') AND coalesce(
-                (SELECT bool_and(has_table_privilege(class.oid, needed)) FROM pg_class AS class, \
-                                 unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) AS needed
+                (SELECT bool_and(has_table_privilege(class.oid, needed)) FROM pg_class AS class, unnest('{SELECT,INSERT,UPDATE,DELETE}'::text[]) AS needed
                  WHERE relnamespace = space.oid AND relkind = 'r'),
                 has_schema_privilege(space.oid, 'CREATE'))
              FROM pg_namespace AS space WHERE nspname::text = ?1),
@@ -155,11 +151,9 @@ impl PostgresConfig {
         }
         let evict_sql = format!(
             "SELECT pg_terminate_backend(pid) FROM pg_locks JOIN pg_stat_activity USING (pid)
-             WHERE locktype = 'advisory' AND granted AND datname = current_database() AND objsubid \
-             = 1
+             WHERE locktype = 'advisory' AND granted AND datname = current_database() AND objsubid = 1
              AND (classid::bigint << 32 | objid::bigint) = {KEY} AND wait_event_type = 'Client'
-             AND clock_timestamp() - state_change > CASE application_name WHEN 'messaging-relay' \
-             THEN interval '5 s' ELSE interval '60 s' END"
+             AND clock_timestamp() - state_change > CASE application_name WHEN 'messaging-relay' THEN interval '5 s' ELSE interval '60 s' END"
         );
         connection.query_once(&evict_sql, name()).map(|_| false)
     }
@@ -179,8 +173,7 @@ impl PostgresConfig {
         };
         connection.run_script(&format!(
             "BEGIN; {create_schema_sql} {}
-             CREATE TABLE lease(term BIGINT NOT NULL, renewed_at TIMESTAMPTZ NOT NULL, schema \
-             BIGINT NOT NULL);
+             CREATE TABLE lease(term BIGINT NOT NULL, renewed_at TIMESTAMPTZ NOT NULL, schema BIGINT NOT NULL);
              INSERT INTO lease VALUES (0, now(), 1)",
             sql::rewrite_schema(layout.baseline),
         ))?;
@@ -230,8 +223,7 @@ fn migrate(connection: &PostgresConnection, layout: &StoreLayout) -> Result<(), 
 
 fn list_tables(connection: &PostgresConnection) -> Result<Vec<String>, PostgresError> {
     let sql = "SELECT relname::text FROM pg_depend JOIN pg_class ON oid = objid
-        WHERE refclassid = 'pg_namespace'::regclass AND refobjid = (SELECT oid FROM pg_namespace \
-               WHERE nspname = current_schema()) AND relkind = 'r'";
+        WHERE refclassid = 'pg_namespace'::regclass AND refobjid = (SELECT oid FROM pg_namespace WHERE nspname = current_schema()) AND relkind = 'r'";
     let names = connection.query_once(sql, Vec::new())?.concat().into_iter();
     Ok(names
         .filter_map(|name| if let Value::Text(name) = name { Some(name) } else { None })

@@ -41,15 +41,12 @@ const LAYOUT: StoreLayout = StoreLayout {
         CREATE TABLE endpoints(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
         CREATE TABLE grants(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
         CREATE TABLE groups(id TEXT PRIMARY KEY, doc TEXT NOT NULL);
-        CREATE TABLE deliveries(seq INTEGER PRIMARY KEY AUTOINCREMENT, endpoint TEXT NOT NULL, \
-               envelope TEXT NOT NULL, id TEXT NOT NULL,
-            thread TEXT NOT NULL, acked INTEGER NOT NULL, expires INTEGER NOT NULL, doc TEXT NOT \
-               NULL, UNIQUE(endpoint, envelope));
+        CREATE TABLE deliveries(seq INTEGER PRIMARY KEY AUTOINCREMENT, endpoint TEXT NOT NULL, envelope TEXT NOT NULL, id TEXT NOT NULL,
+            thread TEXT NOT NULL, acked INTEGER NOT NULL, expires INTEGER NOT NULL, doc TEXT NOT NULL, UNIQUE(endpoint, envelope));
         CREATE INDEX deliveries_unread ON deliveries(endpoint, acked, seq);
         CREATE INDEX deliveries_id ON deliveries(id);
         CREATE INDEX deliveries_thread ON deliveries(thread);
-        CREATE TABLE sent(envelope TEXT PRIMARY KEY, endpoint TEXT NOT NULL, id TEXT NOT NULL, \
-               thread TEXT NOT NULL,
+        CREATE TABLE sent(envelope TEXT PRIMARY KEY, endpoint TEXT NOT NULL, id TEXT NOT NULL, thread TEXT NOT NULL,
             expires INTEGER NOT NULL, doc TEXT NOT NULL) WITHOUT ROWID;
         CREATE INDEX sent_id ON sent(id);
         CREATE INDEX sent_thread ON sent(thread);
@@ -211,8 +208,7 @@ impl ScpDatabase {
     /// Returns the requests and the parent's messages, which can keep an agent from stopping.
     pub(crate) fn stop_candidates(&self, endpoint: &str) -> ScpStoreResult<Vec<ScpDelivery>> {
         let filter = "endpoint = ?1 AND expires > ?2
-            AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER \
-                      BY seq";
+            AND (doc ->> '$.head.kind' = 'request' OR doc ->> '$.head.relation' = 'parent') ORDER BY seq";
         self.deliveries(filter, params![endpoint, wall().as_i64()])
     }
 
@@ -233,12 +229,10 @@ impl ScpDatabase {
         member: &str,
         suffix: &str,
     ) -> ScpStoreResult<Vec<ScpThreadPosition>> {
-        let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT \
-                   thread FROM sent WHERE endpoint = ?1)
+        let sql = "WITH own AS (SELECT thread FROM deliveries WHERE endpoint = ?1 UNION SELECT thread FROM sent WHERE endpoint = ?1)
             SELECT json_object('id', id, 'thread', thread, 'hop', max(hop)) FROM (
                 SELECT id, thread, doc ->> 'hop' AS hop FROM sent WHERE thread IN own
-                UNION ALL SELECT id, thread, doc ->> '$.head.hop' FROM deliveries WHERE thread IN \
-                   own
+                UNION ALL SELECT id, thread, doc ->> '$.head.hop' FROM deliveries WHERE thread IN own
             ) WHERE substr(id, -length(?2)) = ?2 GROUP BY id LIMIT 5";
         self.query_documents(sql, params![member, suffix])
     }
@@ -450,8 +444,7 @@ pub(crate) fn mark_stage(
     };
     let value =
         if let ScpDeliveryStage::Injected(at) = mark { to_json(&at)? } else { to_json(&true)? };
-    let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = \
-               '$.is_acked'
+    let sql = "UPDATE deliveries SET doc = json_set(doc, ?3, json(?4)), acked = acked OR ?3 = '$.is_acked'
         WHERE endpoint = ?1 AND seq = ?2 AND NOT coalesce(doc ->> ?3, 0)";
     seqs.iter()
         .map(|seq| Ok(usize::from(tx.execute(sql, params![endpoint, seq, json_path, value])? > 0)))

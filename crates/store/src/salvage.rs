@@ -78,8 +78,7 @@ impl SqlStore {
 /// and their shadow tables.
 fn tables(conn: &Connection) -> Result<Vec<(String, bool)>, StoreError> {
     let mut statement = conn.prepare(
-        "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name \
-         NOT LIKE 'sqlite\\_%'
+        "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\\_%'
          ESCAPE '\\' ORDER BY name",
     )?;
     let rows = statement.query_map((), |row| Ok((row.get(0)?, !row.get::<_, bool>(1)?)))?;
@@ -275,8 +274,7 @@ mod tests {
         marks: &[("impl", "rs1")],
         baseline: "CREATE TABLE kv(key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
             CREATE TABLE mail(seq INTEGER PRIMARY KEY AUTOINCREMENT, text TEXT NOT NULL) STRICT;
-            CREATE TABLE seen(device TEXT, id TEXT, PRIMARY KEY (device, id)) STRICT, WITHOUT \
-                   ROWID;
+            CREATE TABLE seen(device TEXT, id TEXT, PRIMARY KEY (device, id)) STRICT, WITHOUT ROWID;
             CREATE VIRTUAL TABLE found USING fts5(text);",
         migrations: &[],
         ignored: &[],

@@ -20,22 +20,17 @@ pub(crate) const LAYOUT: StoreLayout = StoreLayout {
     marks: &[("kind", "tau-spine")],
     baseline: "
 CREATE TABLE meta (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
-CREATE TABLE mailbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, received_at INTEGER NOT NULL, \
-               envelope TEXT NOT NULL) STRICT;
+CREATE TABLE mailbox (seq INTEGER PRIMARY KEY AUTOINCREMENT, received_at INTEGER NOT NULL, envelope TEXT NOT NULL) STRICT;
 CREATE INDEX mailbox_age ON mailbox(received_at);
-CREATE TABLE seen (sender TEXT NOT NULL, id TEXT NOT NULL, at INTEGER NOT NULL, PRIMARY KEY \
-               (sender, id)) STRICT, WITHOUT ROWID;
+CREATE TABLE seen (sender TEXT NOT NULL, id TEXT NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (sender, id)) STRICT, WITHOUT ROWID;
 CREATE TABLE state (key TEXT PRIMARY KEY, updated_at INTEGER NOT NULL, value TEXT NOT NULL) STRICT;
 CREATE TABLE files (name TEXT PRIMARY KEY, updated_at INTEGER NOT NULL, body BLOB NOT NULL) STRICT;
 CREATE TABLE sessions (
-  sid TEXT PRIMARY KEY, turn INTEGER NOT NULL, created_at TEXT NOT NULL, updated_at TEXT NOT NULL, \
-               meta TEXT NOT NULL, data TEXT NOT NULL
+  sid TEXT PRIMARY KEY, turn INTEGER NOT NULL, created_at TEXT NOT NULL, updated_at TEXT NOT NULL, meta TEXT NOT NULL, data TEXT NOT NULL
 ) STRICT;
 CREATE INDEX sessions_turn ON sessions(turn);
-CREATE TABLE agents (sid TEXT NOT NULL, aid TEXT NOT NULL, data TEXT NOT NULL, PRIMARY KEY (sid, \
-               aid)) STRICT;
-CREATE TABLE messages (sid TEXT NOT NULL, aid TEXT NOT NULL, mid INTEGER NOT NULL, data TEXT NOT \
-               NULL, PRIMARY KEY (sid, aid, mid)) STRICT;
+CREATE TABLE agents (sid TEXT NOT NULL, aid TEXT NOT NULL, data TEXT NOT NULL, PRIMARY KEY (sid, aid)) STRICT;
+CREATE TABLE messages (sid TEXT NOT NULL, aid TEXT NOT NULL, mid INTEGER NOT NULL, data TEXT NOT NULL, PRIMARY KEY (sid, aid, mid)) STRICT;
 CREATE TABLE events (seq INTEGER PRIMARY KEY, sid TEXT NOT NULL, data TEXT NOT NULL) STRICT;
 CREATE INDEX events_session ON events(sid);
 ",

@@ -23,8 +23,7 @@ fn filled() -> (InProcessDaemonFixture, PathBuf) {
         .write(|tx| {
             tx.execute(
                 "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 100)
-                 INSERT INTO notices (id, category, text, at) SELECT i, 'alert', printf('%01500d', \
-                 i), 9000000000000 FROM n",
+                 INSERT INTO notices (id, category, text, at) SELECT i, 'alert', printf('%01500d', i), 9000000000000 FROM n",
                 (),
             )
         })

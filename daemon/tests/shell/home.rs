@@ -141,8 +141,7 @@ fn a_store_that_is_not_ours_is_refused_and_unchanged() {
     store
         .execute_batch(
             "CREATE TABLE kv (key TEXT PRIMARY KEY, value TEXT NOT NULL);
-             INSERT INTO kv VALUES ('generation', '2'), ('schema', '1'), ('min_reader', '1'), \
-             ('impl', 'other');",
+             INSERT INTO kv VALUES ('generation', '2'), ('schema', '1'), ('min_reader', '1'), ('impl', 'other');",
         )
         .unwrap();
     drop(store);

@@ -53,12 +53,9 @@ fn a_store_of_schema_1_opens_with_its_session_and_mail() {
             (),
         )?;
         tx.execute(
-            "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, \
-             session_name, kind,
-               message_id, context_id, preview, attachments, consent, wake, stage, bytes, ts, \
-             arrived_at, exp, message)
-             VALUES (?1, ?2, 'bob', 'desk', 'web', 1, 'api', 'message', 'm', 'c', 'old mail', 0, \
-             'trusted', 0,
+            "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
+               message_id, context_id, preview, attachments, consent, wake, stage, bytes, ts, arrived_at, exp, message)
+             VALUES (?1, ?2, 'bob', 'desk', 'web', 1, 'api', 'message', 'm', 'c', 'old mail', 0, 'trusted', 0,
                'delivered', 2, 1, 1, 1, '{}')",
             (id, "A".repeat(43)),
         )

@@ -193,11 +193,10 @@ async fn invite(
     context
         .print_note(&format!("On your other computer, run:\n  {JOIN}\nThen paste this ticket:\n"));
     let mut note = format!(
-        "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join \
-         as you.\nThis device is {0}, with the fingerprint {fingerprint}.\nFor the same chats on \
-         both, run `messaging device history add {0}` there, and `messaging device history add \
-         LABEL` here.\nSo that the team can go on if you lose this device, run `messaging team \
-         role {1}@LABEL admin` here.",
+        "\nIt works once, within {MINUTES} minutes. Keep it private: anyone who has it can join as you.\n\
+         This device is {0}, with the fingerprint {fingerprint}.\n\
+         For the same chats on both, run `messaging device history add {0}` there, and `messaging device history add LABEL` here.\n\
+         So that the team can go on if you lose this device, run `messaging team role {1}@LABEL admin` here.",
         me.label, me.person
     );
     if status.relay_route.is_none()

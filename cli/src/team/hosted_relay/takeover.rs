@@ -122,8 +122,8 @@ async fn await_every_member(
     }
 
     context.print_to_stderr(&format!(
-        "Send the members this line:\n  {command}\nThe removal waits until every other device has \
-         run it. Ctrl-C cancels only the removal.\n"
+        "Send the members this line:\n  {command}\n\
+         The removal waits until every other device has run it. Ctrl-C cancels only the removal.\n"
     ));
 
     let mut shown_names = Vec::new();

@@ -78,8 +78,7 @@ pub fn longest_valid_roster(store: &SqlStore) -> Result<(Roster, u64), StoreErro
 /// Advances the change counters, so that no number is used twice.
 fn advance_counters(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let highest = "SELECT coalesce(max(max(seq, change_seq, coalesce(read_seq, 0))), 0) FROM (
-        SELECT seq, change_seq, read_seq FROM lines UNION ALL SELECT seq, change_seq, read_seq \
-                   FROM copied_lines)";
+        SELECT seq, change_seq, read_seq FROM lines UNION ALL SELECT seq, change_seq, read_seq FROM copied_lines)";
     let highest: i64 = tx.row(highest, (), |row| row.get(0))?.unwrap_or_default();
     let stored_chat_seq = kv::get_number(tx, kv::CHAT_SEQ).unwrap_or_default();
     if stored_chat_seq < highest.unsigned_abs() {
@@ -135,10 +134,8 @@ mod tests {
         store
             .write(|tx| {
                 tx.execute(
-                    "INSERT INTO lines (seq, id, change_seq, room_kind, room_id, person, device, \
-                     direction, text, fold,
-                       bytes, at, filed_at) VALUES (7, 'x', 9, 'dm', 'bob', 'bob', 'd', 'in', \
-                     'hello', 'hello', 5, 1, 1)",
+                    "INSERT INTO lines (seq, id, change_seq, room_kind, room_id, person, device, direction, text, fold,
+                       bytes, at, filed_at) VALUES (7, 'x', 9, 'dm', 'bob', 'bob', 'd', 'in', 'hello', 'hello', 5, 1, 1)",
                     (),
                 )
             })

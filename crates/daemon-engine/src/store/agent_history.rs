@@ -58,13 +58,10 @@ pub(crate) struct AgentPeerRow {
 /// expressions match those of the indexes.
 const ENTRIES: [&str; 3] = [
     "SELECT 'inbox' AS source, id, NULL AS task, arrived_at AS at FROM inbox
-       WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = \
-     'message'",
+       WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'",
     "SELECT 'sent' AS source, id, NULL AS task, ts AS at FROM sent
-       WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = \
-     'message'
-         AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' \
-     AND request_id = sent.id)",
+       WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = 'message'
+         AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)",
     "SELECT role AS source, request_id AS id, id AS task, created_at AS at FROM tasks
        WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3",
 ];
@@ -79,20 +76,16 @@ const DEALINGS: &str = "
     got(row) AS (
       SELECT 0 UNION ALL
       SELECT (SELECT rowid FROM inbox WHERE session_id = ?1 AND from_person || '/' || from_agent <
-                coalesce((SELECT from_person || '/' || from_agent FROM inbox WHERE rowid = \
-                        got.row), '~')
+                coalesce((SELECT from_person || '/' || from_agent FROM inbox WHERE rowid = got.row), '~')
               ORDER BY from_person || '/' || from_agent DESC, arrived_at DESC LIMIT 1)
         FROM got WHERE row IS NOT NULL),
     gave(row) AS (
       SELECT 0 UNION ALL
-      SELECT (SELECT rowid FROM sent WHERE session_id = ?1 AND type = 'message' AND to_person || \
-                        '/' || to_agent <
-                coalesce((SELECT to_person || '/' || to_agent FROM sent WHERE rowid = gave.row), \
-                        '~')
+      SELECT (SELECT rowid FROM sent WHERE session_id = ?1 AND type = 'message' AND to_person || '/' || to_agent <
+                coalesce((SELECT to_person || '/' || to_agent FROM sent WHERE rowid = gave.row), '~')
               ORDER BY to_person || '/' || to_agent DESC, ts DESC LIMIT 1)
         FROM gave WHERE row IS NOT NULL)
-  SELECT from_person AS person, from_agent AS agent, arrived_at AS at, 0 AS unread FROM inbox \
-                        WHERE rowid IN got
+  SELECT from_person AS person, from_agent AS agent, arrived_at AS at, 0 AS unread FROM inbox WHERE rowid IN got
   UNION ALL
   SELECT from_person, from_agent, arrived_at, 1 FROM inbox INDEXED BY inbox_session
     WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent') AND from_agent IS NOT NULL

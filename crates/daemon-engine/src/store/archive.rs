@@ -176,10 +176,8 @@ fn cursors_in_table(
 
     view.rows(
         &format!(
-            "SELECT {at}, id FROM {from_clause} {at} BETWEEN ?1 AND ?10 AND {more} AND \
-             {cursor_condition}
-               AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL \
-             OR {label} = ?4)
+            "SELECT {at}, id FROM {from_clause} {at} BETWEEN ?1 AND ?10 AND {more} AND {cursor_condition}
+               AND (?2 IS NULL OR {person} = ?2) AND (?3 IS NULL OR {agent} = ?3) AND (?4 IS NULL OR {label} = ?4)
              ORDER BY {at} {order}, id {order} LIMIT ?7"
         ),
         params![

@@ -50,8 +50,7 @@ pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<VerifiedCard>, StoreErro
 pub(crate) fn put(tx: &mut StoreTx<'_>, card: &VerifiedCard, at: Ms) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO cards (person, card, seq, at) VALUES (?1, ?2, ?3, ?4)
-         ON CONFLICT (person) DO UPDATE SET card = excluded.card, seq = excluded.seq, at = \
-         excluded.at",
+         ON CONFLICT (person) DO UPDATE SET card = excluded.card, seq = excluded.seq, at = excluded.at",
         params![card.from.as_str(), card.raw().to_string(), to_db_integer(card.seq.0), at.as_i64()],
     )?;
     Ok(())

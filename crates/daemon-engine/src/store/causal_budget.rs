@@ -99,8 +99,7 @@ pub(crate) fn last_shown(
 ) -> Result<Option<MessageChainRecord>, StoreError> {
     view.row(
         "SELECT a.root, a.at FROM inbox AS i JOIN ancestry AS a ON a.id = i.id
-         WHERE i.session_id = ?1 AND i.stage <> 'delivered' AND i.arrived_at > ?2 ORDER BY i.seq \
-         DESC LIMIT 1",
+         WHERE i.session_id = ?1 AND i.stage <> 'delivered' AND i.arrived_at > ?2 ORDER BY i.seq DESC LIMIT 1",
         params![session.0, since.as_i64()],
         read,
     )

@@ -56,8 +56,7 @@ pub(crate) fn disputed_removals(
     channel: &Ulid,
 ) -> Result<Vec<PersonId>, StoreError> {
     let sql = "SELECT DISTINCT person FROM channel_disputes WHERE channel = ?1
-                 AND (removed OR person IN (SELECT person FROM channel_removals WHERE channel = \
-               ?1)) ORDER BY person";
+                 AND (removed OR person IN (SELECT person FROM channel_removals WHERE channel = ?1)) ORDER BY person";
     view.rows(sql, params![channel.as_str()], |row| ColumnReader::of(row).parse_text())
 }
 
@@ -67,8 +66,7 @@ pub(super) fn forget_settled(
     record: &ChannelRecord,
 ) -> Result<(), StoreError> {
     let sql = "WITH members AS (SELECT value FROM json_each(?2))
-        DELETE FROM channel_disputes WHERE channel = ?1 AND (listed = (person IN members) OR \
-               reporter NOT IN members)";
+        DELETE FROM channel_disputes WHERE channel = ?1 AND (listed = (person IN members) OR reporter NOT IN members)";
     tx.execute(sql, params![record.id.as_str(), json!(record.persons).to_string()]).map(drop)
 }
 

@@ -62,8 +62,7 @@ pub(crate) fn set_persons(
         params![record.id.as_str(), persons_to_json(&record.persons)?],
     )?;
     tx.execute(
-        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = \
-         news.id
+        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = news.id
            AND room_id = ?1 AND person NOT IN (SELECT value FROM json_each(?2)))",
         params![record.id.as_str(), persons_to_json(&record.persons)?],
     )?;

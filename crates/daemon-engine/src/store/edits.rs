@@ -103,10 +103,8 @@ pub(crate) fn latest(view: &StoreReader<'_>, agent: Option<&str>) -> Result<Vec<
 /// Lists the latest 200 edits of files that another running agent has edited too.
 pub(crate) fn overlapping_edits(view: &StoreReader<'_>) -> Result<Vec<Edit>, StoreError> {
     let sql = format!(
-        "{RUNNING} AND EXISTS (SELECT 1 FROM edits AS other CROSS JOIN sessions AS owner USING \
-         (key_hash)
-           WHERE other.repository = edits.repository AND other.path = edits.path AND owner.id <> \
-         sessions.id
+        "{RUNNING} AND EXISTS (SELECT 1 FROM edits AS other CROSS JOIN sessions AS owner USING (key_hash)
+           WHERE other.repository = edits.repository AND other.path = edits.path AND owner.id <> sessions.id
              AND owner.closed_at IS NULL AND owner.kept_at IS NULL)
          ORDER BY edits.id DESC LIMIT 200"
     );

@@ -28,8 +28,7 @@ pub(crate) fn find(view: &StoreReader<'_>, suffix: &str) -> Result<Vec<FoundMess
     ] {
         let sql = format!(
             "SELECT DISTINCT id, coalesce(substr({text}, 1, 80), '') FROM {table}
-             WHERE id IN (SELECT id FROM {table} WHERE substr(id, -length(?1)) = ?1) AND \
-             {condition} LIMIT {MAX_FOUND}"
+             WHERE id IN (SELECT id FROM {table} WHERE substr(id, -length(?1)) = ?1) AND {condition} LIMIT {MAX_FOUND}"
         );
         let mut rows = view.rows(&sql, params![suffix], |row| {
             let mut columns = ColumnReader::of(row);
@@ -97,8 +96,7 @@ pub(crate) fn erase_task(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreErr
         id,
         &[
             "DELETE FROM tasks WHERE id = ?1
-           AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-             'TASK_STATE_REJECTED')",
+           AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
             "DELETE FROM notices WHERE id = 't_' || ?1 OR id BETWEEN 'q_' || ?1 AND 'q_' || ?1 || \
              '~'",
             "DELETE FROM kept_mail WHERE source = 'tasks' AND id = ?1",

@@ -43,13 +43,11 @@ pub(crate) enum OpenRequestFilter {
 }
 
 /// Selects the questions without a reply. For a person, any later message to the asker counts as one.
-pub(super) const UNANSWERED: &str = "require_reply IS NOT NULL AND task_id IS NULL AND NOT \
-                                     reported
+pub(super) const UNANSWERED: &str = "require_reply IS NOT NULL AND task_id IS NULL AND NOT reported
     AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
     AND NOT (session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
       AND EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
-        AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= \
-                                     inbox.arrived_at))";
+        AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at))";
 
 /// Lists the open requests, oldest first: other people's unseen ones, the unanswered questions, and each open task's latest message.
 pub(crate) fn open_requests(
@@ -62,8 +60,7 @@ pub(crate) fn open_requests(
     let unseen = format!(
         "SELECT seq FROM inbox INDEXED BY inbox_session
          WHERE stage = 'delivered' AND NOT pointed AND consent IS NOT 'self' AND exp > ?1
-           AND CASE WHEN task_id IS NULL THEN ({UNANSWERED}) OR (require_reply IS NULL AND \
-         wake_hint AND reply_to IS NULL)
+           AND CASE WHEN task_id IS NULL THEN ({UNANSWERED}) OR (require_reply IS NULL AND wake_hint AND reply_to IS NULL)
              ELSE task_id IN (SELECT id {open_tasks}) END"
     );
     let in_open_session =
@@ -80,23 +77,18 @@ pub(crate) fn open_requests(
             None,
             format!(
                 "{unseen} AND {in_open_session}
-             UNION SELECT seq FROM inbox INDEXED BY inbox_asks WHERE {in_open_session} AND exp > \
-                 ?1 AND {UNANSWERED}
-             UNION SELECT (SELECT max(seq) FROM inbox WHERE task_id = tasks.id AND +session_id = \
-                 tasks.session_id) {open_tasks}"
+             UNION SELECT seq FROM inbox INDEXED BY inbox_asks WHERE {in_open_session} AND exp > ?1 AND {UNANSWERED}
+             UNION SELECT (SELECT max(seq) FROM inbox WHERE task_id = tasks.id AND +session_id = tasks.session_id) {open_tasks}"
             ),
         ),
     };
 
     let sql = format!(
         "SELECT {COLUMNS}, stage <> 'delivered' OR pointed AS is_seen,
-           stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND wake_hint AND NOT {MAY_WAKE} \
-         AND exp > ?1
-             AND EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS \
-         NULL AND state = 'idle'
+           stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND wake_hint AND NOT {MAY_WAKE} AND exp > ?1
+             AND EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL AND state = 'idle'
                AND (hooks OR kept_at IS NOT NULL) AND NOT is_worker) AS lacks_approval,
-           {} AS is_for_peer_turn, denied IS NOT NULL AS has_stopped_call, reported > 0 AS \
-         is_reported, coalesce(told, '') AS delay
+           {} AS is_for_peer_turn, denied IS NOT NULL AS has_stopped_call, reported > 0 AS is_reported, coalesce(told, '') AS delay
          FROM inbox WHERE seq IN ({selection}) ORDER BY seq",
         inbox::for_peer_turn_sql()
     );
@@ -117,15 +109,12 @@ pub(crate) fn open_requests(
 pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<SentRow>, StoreError> {
     let sql = format!(
         "SELECT {} FROM sent WHERE id IN (
-           SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = \
-         'held' OR outcome_unread)
-             AND exp > ?2 AND (outcome_unread OR (exp > ?1 AND task_id IS NULL AND (asks OR NOT \
-         was_approved)))
+           SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = 'held' OR outcome_unread)
+             AND exp > ?2 AND (outcome_unread OR (exp > ?1 AND task_id IS NULL AND (asks OR NOT was_approved)))
            UNION SELECT id FROM held WHERE exp > ?1 AND judged_in IS NULL
            UNION SELECT request_id FROM tasks WHERE role = 'requester' AND {OPEN}
            UNION SELECT reply_to FROM inbox INDEXED BY inbox_session
-             WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL) AND stage = \
-         'delivered' AND awaited AND exp > ?1
+             WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL) AND stage = 'delivered' AND awaited AND exp > ?1
                AND EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND asks))
          ORDER BY ts, id",
         sent::COLUMNS
@@ -148,8 +137,7 @@ pub(crate) fn latest_reply(
 /// Whether a message's recipient has written anything to its session since.
 pub(crate) fn has_written_since(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent JOIN inbox USING (session_id) WHERE sent.id = ?1
-        AND from_person || '/' || from_agent = to_person || '/' || to_agent AND arrived_at >= \
-               sent.ts";
+        AND from_person || '/' || from_agent = to_person || '/' || to_agent AND arrived_at >= sent.ts";
     Ok(view.row(sql, params![sent.as_str()], |_| Ok(()))?.is_some())
 }
 

@@ -114,8 +114,7 @@ pub(crate) fn count(view: &StoreReader<'_>) -> Result<u64, StoreError> {
 pub(crate) fn put(tx: &mut StoreTx<'_>, grant: &VerifiedGrant) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO grants (subject, grant, ts, gid, by_device) VALUES (?1, ?2, ?3, ?4, ?5)
-         ON CONFLICT (subject) DO UPDATE SET grant = excluded.grant, ts = excluded.ts, gid = \
-         excluded.gid,
+         ON CONFLICT (subject) DO UPDATE SET grant = excluded.grant, ts = excluded.ts, gid = excluded.gid,
            by_device = excluded.by_device, again = 0",
         params![
             subject_key(&grant.subject),
@@ -147,8 +146,7 @@ pub(crate) fn add_to_review(
     let levels = serde_json::to_string(&lapsed.said).map_err(|_| StoreError::Other)?;
     tx.execute(
         "INSERT INTO grant_review (subject, levels, lapsed_at) VALUES (?1, ?2, ?3)
-         ON CONFLICT (subject) DO UPDATE SET levels = excluded.levels, lapsed_at = \
-         excluded.lapsed_at",
+         ON CONFLICT (subject) DO UPDATE SET levels = excluded.levels, lapsed_at = excluded.lapsed_at",
         params![subject_key(&lapsed.subject), levels, lapsed.at.as_i64()],
     )?;
     Ok(())

@@ -39,8 +39,7 @@ pub(crate) fn list_for_session(
 /// Lists every membership, by group and then by member.
 pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<(GroupName, SessionName)>, StoreError> {
     view.rows(
-        "SELECT group_members.name, sessions.name FROM group_members JOIN sessions ON id = \
-         session_id
+        "SELECT group_members.name, sessions.name FROM group_members JOIN sessions ON id = session_id
          WHERE closed_at IS NULL ORDER BY 1, 2",
         (),
         |row| {

@@ -23,8 +23,7 @@ fn awaited_sql() -> String {
         "(inbox.awaited = {AwaitedAnswer} AND CASE WHEN inbox.task_id IS NULL
     THEN EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND NOT sent.guarded)
     ELSE EXISTS (SELECT 1 FROM inbox AS request WHERE request.session_id = inbox.session_id
-      AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = \
-         {ToAct}) END)"
+      AND request.task_id = inbox.task_id AND request.kind = 'task' AND request.approved = {ToAct}) END)"
     )
 }
 
@@ -91,8 +90,7 @@ pub(super) fn actionable_condition_sql() -> String {
     format!(
         "{IS_GUARDED} AND exp > ?1
          AND session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL AND {has_conversation})
-         AND (task_id IS NULL OR task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND \
-         {OPEN}))"
+         AND (task_id IS NULL OR task_id IN (SELECT id FROM tasks WHERE role = 'executor' AND {OPEN}))"
     )
 }
 
@@ -135,8 +133,7 @@ pub(crate) fn latest_shown(
 ) -> Result<Option<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox WHERE reported <> {Declined} AND seq = (
-           SELECT seq FROM inbox WHERE session_id = ?2 AND from_person = ?3 AND (?4 IS NULL OR \
-         from_agent = ?4)
+           SELECT seq FROM inbox WHERE session_id = ?2 AND from_person = ?3 AND (?4 IS NULL OR from_agent = ?4)
            AND (stage <> 'delivered' OR pointed OR awaited = {AnsweredCall}) AND NOT {} AND {}
            ORDER BY coalesce(read_at, arrived_at) DESC, seq DESC LIMIT 1)",
         awaited_sql(),
@@ -161,10 +158,8 @@ pub(crate) fn unanswered_from(
     };
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox {filter} AND session_id = ?1
-           AND from_person = ?2 AND from_agent = ?3 AND exp > ?4 AND task_id IS NULL AND NOT \
-         reported
-           AND (stage <> 'delivered' OR pointed) AND NOT EXISTS (SELECT 1 FROM sent WHERE \
-         sent.reply_to = inbox.id AND NOT automatic)
+           AND from_person = ?2 AND from_agent = ?3 AND exp > ?4 AND task_id IS NULL AND NOT reported
+           AND (stage <> 'delivered' OR pointed) AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
          ORDER BY seq DESC"
     );
     view.rows(

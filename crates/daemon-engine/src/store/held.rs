@@ -119,8 +119,7 @@ pub(crate) fn insert(
 ) -> Result<(), StoreError> {
     let summary_json = serde_json::to_string(&row.shown).map_err(|_| StoreError::Other)?;
     tx.execute(
-        "INSERT INTO held (device, id, envelope, payload, session_id, person, kind, task, shown, \
-         at, exp, judged_in)
+        "INSERT INTO held (device, id, envelope, payload, session_id, person, kind, task, shown, at, exp, judged_in)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
         params![
             row.device.as_str(),

@@ -42,8 +42,7 @@ pub(crate) fn put(
 ) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO idempotency (scope, key, hash, result, until) VALUES (?1, ?2, ?3, ?4, ?5)
-         ON CONFLICT (scope, key) DO UPDATE SET hash = excluded.hash, result = excluded.result, \
-         until = excluded.until",
+         ON CONFLICT (scope, key) DO UPDATE SET hash = excluded.hash, result = excluded.result, until = excluded.until",
         params![scope, key, used.hash, used.result, until.as_i64()],
     )?;
     Ok(())

@@ -105,10 +105,8 @@ impl InboxRow {
     }
 }
 
-pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, \
-                                  session_id, session_name, kind,
-  message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, \
-                                  iif(reported = 3, 'rejected', stage),
+pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
+  message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, iif(reported = 3, 'rejected', stage),
     bytes, ts, arrived_at, exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor'),
   approved, inbox.conversation, awaited, reported, fetched, withheld";
@@ -172,13 +170,10 @@ pub(crate) fn insert(
     row: &InboxRow,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, \
-         session_name, kind,
-           message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, \
-         stage, bytes, ts,
+        "INSERT INTO inbox (id, from_device, from_person, from_label, from_agent, session_id, session_name, kind,
+           message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, stage, bytes, ts,
            arrived_at, exp, message, wake_hint, relation, steer_key, require_reply, flags)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, \
-         ?19, ?20, ?21, ?22,
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22,
            ?23, ?24, ?25, ?26, ?27, ?28)",
         params![
             row.id.as_str(),
@@ -263,8 +258,7 @@ pub(crate) fn usage_by_device(
     view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<(u64, u64), StoreError> {
-    let sql = "SELECT (SELECT count(*) FROM inbox INDEXED BY inbox_unread WHERE from_device = ?1 \
-               AND stage <> 'read'),
+    let sql = "SELECT (SELECT count(*) FROM inbox INDEXED BY inbox_unread WHERE from_device = ?1 AND stage <> 'read'),
         coalesce(sum(bytes), 0) FROM inbox WHERE from_device = ?1 AND bytes > 0";
     Ok(view.row(sql, params![device.as_str()], items_and_bytes)?.unwrap_or_default())
 }
@@ -292,8 +286,7 @@ fn items_and_bytes(row: &Row<'_>) -> ColumnResult<(u64, u64)> {
 /// Whether a session that still exists has an item that was not handed over.
 pub(crate) fn any_waiting(view: &StoreReader<'_>) -> Result<bool, StoreError> {
     let row = view.row(
-        "SELECT 1 FROM sessions AS s JOIN inbox AS i ON i.session_id = s.id AND i.stage = \
-         'delivered'
+        "SELECT 1 FROM sessions AS s JOIN inbox AS i ON i.session_id = s.id AND i.stage = 'delivered'
          WHERE s.closed_at IS NULL LIMIT 1",
         (),
         |_| Ok(()),
@@ -323,8 +316,7 @@ pub(crate) fn page(
             "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
              WHERE session_id = ?1 AND stage IN ('delivered', 'handed_to_agent'{other_stages})
                AND seq <= coalesce((SELECT seq - 1 FROM inbox WHERE id = ?3),
-                 (SELECT min(seq) - 1 FROM inbox INDEXED BY inbox_page WHERE session_id = ?1 AND \
-             arrived_at >= ?2),
+                 (SELECT min(seq) - 1 FROM inbox INDEXED BY inbox_page WHERE session_id = ?1 AND arrived_at >= ?2),
                  (SELECT max(seq) FROM inbox))
              ORDER BY seq DESC LIMIT ?4"
         ),
@@ -397,8 +389,7 @@ const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed
 pub(super) fn for_peer_turn_sql() -> String {
     format!(
         "({IS_GUARDED} AND awaited <> {AnsweredCall} AND (task_id IS NOT NULL
-          OR (wake_hint AND (reply_to IS NULL OR (approved AND require_reply IS NOT NULL AND NOT \
-         awaited)))))"
+          OR (wake_hint AND (reply_to IS NULL OR (approved AND require_reply IS NOT NULL AND NOT awaited)))))"
     )
 }
 
@@ -454,10 +445,8 @@ pub(crate) fn waking_senders(
         &format!(
             "SELECT from_person FROM inbox WHERE {UNSEEN} AND {} 
                AND ({MAY_WAKE} OR (wake_hint AND ?2))
-               AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = inbox.task_id AND role = \
-             'executor' AND state IN
-                 ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-             'TASK_STATE_REJECTED'))
+               AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor' AND state IN
+                 ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
              GROUP BY from_person ORDER BY min(seq)",
             audience_sql()
         ),
@@ -501,13 +490,10 @@ pub(crate) fn unanswered(
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND require_reply IS NOT NULL AND exp \
-         > ?2
+        "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND require_reply IS NOT NULL AND exp > ?2
            AND consent IN ('self', 'trusted')
-           AND (from_device IS NOT ?3 OR from_agent IN (SELECT name FROM sessions WHERE closed_at \
-         IS NULL))
-           AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = \
-         inbox.id)
+           AND (from_device IS NOT ?3 OR from_agent IN (SELECT name FROM sessions WHERE closed_at IS NULL))
+           AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND sent.reply_to = inbox.id)
          ORDER BY seq"
     );
     let rows =

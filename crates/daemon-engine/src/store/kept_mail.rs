@@ -87,15 +87,13 @@ pub(super) fn expire(
             config.task_days,
             config.keeps_tasks,
             "updated_at <= ?1
-               AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-             'TASK_STATE_REJECTED')",
+               AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
         ),
     ] {
         let name = table.name();
         let sql = format!(
             "SELECT rowid, id, {} FROM {name} WHERE {condition}
-               AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND \
-             kept_mail.id = {name}.id)) LIMIT ?3",
+               AND NOT (?2 AND EXISTS (SELECT 1 FROM kept_mail WHERE source = '{name}' AND kept_mail.id = {name}.id)) LIMIT ?3",
             table.columns()
         );
         let before = now.minus(u64::from(days) * 86_400_000);

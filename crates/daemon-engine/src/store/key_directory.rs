@@ -53,10 +53,8 @@ pub(crate) fn save(tx: &mut StoreTx<'_>, record: &DirectoryStoreRecord) -> Resul
             tx.execute(
                 "INSERT INTO dir_persons (person, log, keys, size, verified_at, tombstone, xwing)
                  VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)
-                 ON CONFLICT (person) DO UPDATE SET log = excluded.log, keys = excluded.keys, size \
-                 = excluded.size,
-                   verified_at = excluded.verified_at, tombstone = excluded.tombstone, xwing = \
-                 excluded.xwing",
+                 ON CONFLICT (person) DO UPDATE SET log = excluded.log, keys = excluded.keys, size = excluded.size,
+                   verified_at = excluded.verified_at, tombstone = excluded.tombstone, xwing = excluded.xwing",
                 params![
                     row.person.as_str(),
                     row.log,

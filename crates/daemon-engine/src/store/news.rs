@@ -84,8 +84,7 @@ pub(crate) fn add(
     id: Ulid,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "DELETE FROM news WHERE session_id = ?1 AND offered = 0 AND kind = ?2 AND (id = ?3 OR seq \
-         <= (
+        "DELETE FROM news WHERE session_id = ?1 AND offered = 0 AND kind = ?2 AND (id = ?3 OR seq <= (
            SELECT seq FROM news WHERE session_id = ?1 AND offered = 0 AND kind = ?2
            ORDER BY seq DESC LIMIT 1 OFFSET ?4))",
         params![session.0, kind.as_str(), id.as_str(), KEPT - 1],

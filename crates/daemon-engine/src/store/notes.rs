@@ -48,8 +48,7 @@ pub(crate) fn set_peeked(tx: &mut StoreTx<'_>, id: SessionId, on: bool) -> Resul
 /// Deletes an ended session's note and turns peek off. A worker's title stays with its result.
 pub(crate) fn clear(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE sessions SET title = iif(is_worker, title, NULL), work_state = NULL, work_note = \
-         NULL, peek = 0
+        "UPDATE sessions SET title = iif(is_worker, title, NULL), work_state = NULL, work_note = NULL, peek = 0
          WHERE id = ?1",
         params![id.0],
     )

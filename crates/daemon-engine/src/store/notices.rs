@@ -141,8 +141,7 @@ pub(crate) fn forget_room(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), St
 pub(crate) fn count_pending_requests(view: &StoreReader<'_>, now: Ms) -> Result<u64, StoreError> {
     let count = view.row(
         "SELECT (SELECT count(*) FROM held WHERE exp > ?1 AND judged_in IS NULL)
-           + (SELECT count(*) FROM contact_requests WHERE exp > ?1) + (SELECT count(*) FROM \
-         suggestions)",
+           + (SELECT count(*) FROM contact_requests WHERE exp > ?1) + (SELECT count(*) FROM suggestions)",
         params![now.as_i64()],
         |row| ColumnReader::of(row).count(),
     )?;
@@ -154,8 +153,7 @@ pub(crate) fn count_pending_requests(view: &StoreReader<'_>, now: Ms) -> Result<
 pub(crate) fn count_mail_questions_alerts(view: &StoreReader<'_>) -> Result<[u64; 3], StoreError> {
     let counts = view.row(
         "WITH own AS (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL) SELECT
-           (SELECT count(*) FROM inbox WHERE session_id IN own AND stage IN ('delivered', \
-         'handed_to_agent')),
+           (SELECT count(*) FROM inbox WHERE session_id IN own AND stage IN ('delivered', 'handed_to_agent')),
            (SELECT count(*) FROM tasks WHERE session_id IN own AND role = 'requester'
               AND state IN ('TASK_STATE_INPUT_REQUIRED', 'TASK_STATE_AUTH_REQUIRED')),
            (SELECT count(*) FROM notices WHERE category = 'alert' AND acked_at IS NULL)",

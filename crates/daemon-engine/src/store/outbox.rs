@@ -112,8 +112,7 @@ pub(crate) fn send_retraction_first(
 /// Appends an envelope.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, new: &NewOutboxRow<'_>) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, \
-         envelope, fresh_needed,
+        "INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, fresh_needed,
            misdated, seal_keys)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
         params![
@@ -193,8 +192,7 @@ pub(crate) fn replace(
     let ts = ts.as_i64();
     let exp = exp.as_i64();
     tx.execute(
-        "UPDATE outbox SET created_at = ?2, exp = ?3, envelope = ?4, bytes = ?5, seal_keys = ?6, \
-         misdated = 0,
+        "UPDATE outbox SET created_at = ?2, exp = ?3, envelope = ?4, bytes = ?5, seal_keys = ?6, misdated = 0,
            resealed = 1, next_at = 0 WHERE id = ?1",
         params![id, ts, exp, envelope, to_db_integer(envelope.len() as u64), keys.encode()],
     )?;
@@ -214,8 +212,7 @@ pub(crate) fn previous_update(
     row: &OutboxRow,
 ) -> Result<Option<(Ulid, Ms)>, StoreError> {
     let sql = "SELECT task_id, ts FROM sent
-               WHERE task_id = (SELECT task_id FROM sent WHERE id = ?1) AND type IN \
-               ('task.status', 'task.artifact')
+               WHERE task_id = (SELECT task_id FROM sent WHERE id = ?1) AND type IN ('task.status', 'task.artifact')
                  AND id NOT IN (SELECT id FROM outbox WHERE seq >= ?2) ORDER BY ts DESC LIMIT 1";
     view.row(sql, params![row.id.as_str(), row.seq], |row| {
         let mut columns = ColumnReader::of(row);
@@ -314,8 +311,7 @@ pub(crate) fn is_about_task_of(
     person: &PersonId,
     at: Ms,
 ) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 FROM outbox AS o JOIN sent AS s ON s.id = o.id JOIN tasks AS t ON t.id = \
-               s.task_id
+    let sql = "SELECT 1 FROM outbox AS o JOIN sent AS s ON s.id = o.id JOIN tasks AS t ON t.id = s.task_id
                WHERE o.to_person = ?1 AND t.created_at <= ?2 LIMIT 1";
     Ok(view.row(sql, params![person.as_str(), at.as_i64()], |_| Ok(()))?.is_some())
 }
@@ -400,10 +396,8 @@ pub(crate) fn deferrals(
     now: Ms,
 ) -> Result<Vec<Option<(Code, Ms)>>, StoreError> {
     let sql = "SELECT b.code, b.next_at FROM outbox AS o LEFT JOIN outbox AS b ON b.seq = (
-                 SELECT min(seq) FROM outbox WHERE to_device = o.to_device AND seq <= o.seq AND \
-               next_at > ?2)
-               WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE \
-               line_id = ?1)";
+                 SELECT min(seq) FROM outbox WHERE to_device = o.to_device AND seq <= o.seq AND next_at > ?2)
+               WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)";
     view.rows(sql, params![id.as_str(), now.as_i64()], |row| {
         let mut columns = ColumnReader::of(row);
         Ok(columns.variant_or_none(Code::parse)?.zip(columns.ms_or_none()?))
@@ -456,10 +450,8 @@ pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<OutboxRow>, StoreError> 
 
 /// Returns the first queued post to a channel for each device.
 pub(crate) fn first_posts(view: &StoreReader<'_>) -> Result<Vec<(MachineId, i64)>, StoreError> {
-    let sql = "SELECT to_device, min(outbox.seq) FROM outbox CROSS JOIN line_copies ON \
-               envelope_id = outbox.id
-               CROSS JOIN lines ON lines.id = line_id WHERE room_kind = 'channel' AND NOT notice \
-               GROUP BY to_device";
+    let sql = "SELECT to_device, min(outbox.seq) FROM outbox CROSS JOIN line_copies ON envelope_id = outbox.id
+               CROSS JOIN lines ON lines.id = line_id WHERE room_kind = 'channel' AND NOT notice GROUP BY to_device";
     view.rows(sql, (), read_device_and_seq)
 }
 
@@ -469,10 +461,8 @@ pub(crate) fn requeue_unconfirmed(
     id: &Ulid,
     class: Class,
 ) -> Result<(), StoreError> {
-    let sql = "INSERT OR IGNORE INTO outbox (id, to_device, to_person, type, class, bytes, \
-               created_at, exp, envelope)
-               SELECT ?1, device, content ->> '$.to.person', content ->> 'type', ?2, \
-               octet_length(content), made_at, content ->> 'exp', content
+    let sql = "INSERT OR IGNORE INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
+               SELECT ?1, device, content ->> '$.to.person', content ->> 'type', ?2, octet_length(content), made_at, content ->> 'exp', content
                FROM unconfirmed WHERE envelope_id = ?1";
     tx.execute(sql, params![id.as_str(), class.as_str()])?;
     tx.execute(

@@ -88,10 +88,8 @@ pub(crate) fn put(
     received_at: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO presence (device, person, seq, ts, body, received_at) VALUES (?1, ?2, ?3, \
-         ?4, ?5, ?6)
-         ON CONFLICT (device) DO UPDATE SET person = excluded.person, seq = excluded.seq, ts = \
-         excluded.ts,
+        "INSERT INTO presence (device, person, seq, ts, body, received_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+         ON CONFLICT (device) DO UPDATE SET person = excluded.person, seq = excluded.seq, ts = excluded.ts,
            body = excluded.body, received_at = excluded.received_at",
         params![
             device.as_str(),

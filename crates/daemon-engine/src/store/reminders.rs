@@ -25,18 +25,14 @@ pub(crate) fn items_needing_answer(
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {}
            AND (stage <> 'delivered' OR pointed) AND NOT reported AND exp > ?4
-           AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id \
-         = ?1)
+           AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
              THEN (require_reply IS NOT NULL OR typed
-                 OR (consent = 'self' AND task_id IS NULL AND reply_to IS NULL AND relation IS \
-         NULL))
+                 OR (consent = 'self' AND task_id IS NULL AND reply_to IS NULL AND relation IS NULL))
                AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND NOT automatic
                  AND (sent.reply_to = inbox.id OR (require_reply IS NULL AND ts >= arrived_at
                    AND to_device = from_device AND to_agent = from_agent)))
-             ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND \
-         {OPEN})
-               AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND \
-         other.task_id = inbox.task_id)
+             ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND {OPEN})
+               AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND other.task_id = inbox.task_id)
            END
          ORDER BY seq LIMIT 20",
         audience_sql()
@@ -56,11 +52,9 @@ pub(crate) fn is_awaiting_others(
            AND id NOT IN (SELECT task FROM workers WHERE NOT push)
            AND (state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING')
              OR id IN (SELECT id FROM news WHERE session_id = ?1 AND NOT offered))
-         UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS \
-         NULL
+         UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS NULL
            AND (stage NOT IN ('replied', 'rejected', 'expired')
-             OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' \
-         AND NOT pointed))",
+             OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))",
         params![session.0, since.as_i64()],
         |_| Ok(()),
     )?;

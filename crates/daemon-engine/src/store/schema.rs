@@ -53,8 +53,7 @@ const SCHEMA_2: SchemaMigration = SchemaMigration {
         },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS news (
-               seq INTEGER PRIMARY KEY AUTOINCREMENT, session_id INTEGER NOT NULL, kind TEXT NOT \
-             NULL,
+               seq INTEGER PRIMARY KEY AUTOINCREMENT, session_id INTEGER NOT NULL, kind TEXT NOT NULL,
                id TEXT NOT NULL, offered INTEGER NOT NULL, was TEXT, stage TEXT, guarded_from TEXT
              ) STRICT",
         ),
@@ -123,10 +122,8 @@ const SCHEMA_4: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "held", name: "judged_in", decl: "TEXT" },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS judging (
-               seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, side TEXT NOT NULL, device \
-             TEXT NOT NULL,
-               waits INTEGER NOT NULL, bytes INTEGER NOT NULL, verdict TEXT, reason TEXT, question \
-             TEXT NOT NULL
+               seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL, side TEXT NOT NULL, device TEXT NOT NULL,
+               waits INTEGER NOT NULL, bytes INTEGER NOT NULL, verdict TEXT, reason TEXT, question TEXT NOT NULL
              ) STRICT",
         ),
         MigrationStep::Column { table: "inbox", name: "relation", decl: "TEXT" },
@@ -134,14 +131,10 @@ const SCHEMA_4: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "inbox", name: "require_reply", decl: "INTEGER" },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS workers (
-               session_id INTEGER PRIMARY KEY, keeper_hash TEXT NOT NULL UNIQUE, task TEXT NOT \
-             NULL UNIQUE,
-               parent TEXT NOT NULL, depth INTEGER NOT NULL, steer_key TEXT NOT NULL, push INTEGER \
-             NOT NULL, harness TEXT,
-               cwd TEXT, branch TEXT, keeper TEXT, started_at INTEGER NOT NULL, command TEXT, \
-             conversation TEXT,
-               stoppable TEXT, stopping INTEGER NOT NULL DEFAULT 0, cut INTEGER NOT NULL DEFAULT \
-             0, result TEXT,
+               session_id INTEGER PRIMARY KEY, keeper_hash TEXT NOT NULL UNIQUE, task TEXT NOT NULL UNIQUE,
+               parent TEXT NOT NULL, depth INTEGER NOT NULL, steer_key TEXT NOT NULL, push INTEGER NOT NULL, harness TEXT,
+               cwd TEXT, branch TEXT, keeper TEXT, started_at INTEGER NOT NULL, command TEXT, conversation TEXT,
+               stoppable TEXT, stopping INTEGER NOT NULL DEFAULT 0, cut INTEGER NOT NULL DEFAULT 0, result TEXT,
                tail TEXT NOT NULL DEFAULT ''
              ) STRICT",
         ),
@@ -190,23 +183,19 @@ const SCHEMA_6: SchemaMigration = SchemaMigration {
     steps: &[
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS edits (
-               id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL, repository TEXT NOT \
-             NULL,
-               worktree TEXT NOT NULL, path TEXT NOT NULL, head TEXT, at INTEGER NOT NULL, UNIQUE \
-             (key_hash, worktree, path)
+               id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL, repository TEXT NOT NULL,
+               worktree TEXT NOT NULL, path TEXT NOT NULL, head TEXT, at INTEGER NOT NULL, UNIQUE (key_hash, worktree, path)
              ) STRICT",
         ),
         MigrationStep::Create("CREATE INDEX IF NOT EXISTS edits_file ON edits(repository, path)"),
         MigrationStep::Create(
             "CREATE VIRTUAL TABLE IF NOT EXISTS inbox_found USING fts5(
-               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram \
-             case_sensitive 1'
+               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
              )",
         ),
         MigrationStep::Create(
             "CREATE VIRTUAL TABLE IF NOT EXISTS sent_text_found USING fts5(
-               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram \
-             case_sensitive 1'
+               text, content = '', contentless_delete = 1, detail = none, tokenize = 'trigram case_sensitive 1'
              )",
         ),
     ],
@@ -217,8 +206,7 @@ const SCHEMA_7: SchemaMigration = SchemaMigration {
     schema: 7,
     steps: &[MigrationStep::Create(
         "CREATE TABLE IF NOT EXISTS allowed (
-           session_id INTEGER NOT NULL, other_id INTEGER NOT NULL, PRIMARY KEY (session_id, \
-         other_id)
+           session_id INTEGER NOT NULL, other_id INTEGER NOT NULL, PRIMARY KEY (session_id, other_id)
          ) STRICT, WITHOUT ROWID",
     )],
 };
@@ -248,8 +236,7 @@ const SCHEMA_8: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "sessions", name: "last_words", decl: "TEXT" },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS channel_changes (
-               envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at \
-             INTEGER NOT NULL,
+               envelope_id TEXT PRIMARY KEY, device TEXT NOT NULL, conv TEXT NOT NULL, made_at INTEGER NOT NULL,
                sent_at INTEGER NOT NULL, enc TEXT NOT NULL, rejected INTEGER NOT NULL
              ) STRICT",
         ),
@@ -291,8 +278,7 @@ const SCHEMA_10: SchemaMigration = SchemaMigration {
         },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS stopped_calls (
-               id TEXT PRIMARY KEY, session_id INTEGER NOT NULL, request TEXT NOT NULL, hash TEXT \
-             NOT NULL,
+               id TEXT PRIMARY KEY, session_id INTEGER NOT NULL, request TEXT NOT NULL, hash TEXT NOT NULL,
                exp INTEGER NOT NULL, decision TEXT, approval TEXT NOT NULL
              ) STRICT",
         ),
@@ -344,8 +330,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
     steps: &[
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS channel_removals (
-                 channel TEXT NOT NULL, person TEXT NOT NULL, at INTEGER NOT NULL, told TEXT NOT \
-             NULL, PRIMARY KEY (channel, person)
+                 channel TEXT NOT NULL, person TEXT NOT NULL, at INTEGER NOT NULL, told TEXT NOT NULL, PRIMARY KEY (channel, person)
              ) STRICT",
         ),
         MigrationStep::Column {
@@ -365,8 +350,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Create(KEPT_MAIL),
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS unread_counts (
-                 room TEXT NOT NULL, source TEXT NOT NULL, up_to INTEGER NOT NULL, count INTEGER \
-             NOT NULL, PRIMARY KEY (room, source)
+                 room TEXT NOT NULL, source TEXT NOT NULL, up_to INTEGER NOT NULL, count INTEGER NOT NULL, PRIMARY KEY (room, source)
              ) STRICT, WITHOUT ROWID",
         ),
         MigrationStep::Column {
@@ -392,8 +376,7 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "channels_left", name: "at", decl: "INTEGER" },
         MigrationStep::Create(
             "CREATE TABLE IF NOT EXISTS allowed_conversations (
-                 request TEXT PRIMARY KEY, session_id INTEGER NOT NULL, person TEXT NOT NULL, \
-             device TEXT NOT NULL,
+                 request TEXT PRIMARY KEY, session_id INTEGER NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL,
                  agent TEXT NOT NULL, remaining INTEGER NOT NULL, at INTEGER NOT NULL
              ) STRICT",
         ),
@@ -424,25 +407,21 @@ const SCHEMA_11: SchemaMigration = SchemaMigration {
 
 const KEPT_MAIL: &str = "
 CREATE TABLE IF NOT EXISTS kept_mail (
-  source TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL, bytes INTEGER NOT NULL, at INTEGER \
-                         NOT NULL, PRIMARY KEY (source, id)
+  source TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL, bytes INTEGER NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (source, id)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS kept_mail_person ON kept_mail(person, at, bytes);
 INSERT OR IGNORE INTO kv SELECT 'mail.upgraded', '1' FROM kv
-  WHERE key = 'schema' AND CAST(value AS INTEGER) < 11 AND EXISTS (SELECT 1 FROM kv WHERE key = \
-                         'identity.machine');
+  WHERE key = 'schema' AND CAST(value AS INTEGER) < 11 AND EXISTS (SELECT 1 FROM kv WHERE key = 'identity.machine');
 ";
 
 const DELETIONS: &str = "
 CREATE TABLE IF NOT EXISTS tombstones (
-  id TEXT NOT NULL, person TEXT NOT NULL, kind TEXT NOT NULL, until INTEGER, PRIMARY KEY (id, \
-                         person)
+  id TEXT NOT NULL, person TEXT NOT NULL, kind TEXT NOT NULL, until INTEGER, PRIMARY KEY (id, person)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS tombstones_until ON tombstones(until) WHERE until IS NOT NULL;
 CREATE INDEX IF NOT EXISTS tombstones_unknown ON tombstones(person, until) WHERE kind = 'unknown';
 CREATE TABLE IF NOT EXISTS withdrawals (
-  id TEXT NOT NULL, device TEXT NOT NULL, person TEXT NOT NULL, label TEXT NOT NULL, confirmed \
-                         INTEGER NOT NULL DEFAULT 0,
+  id TEXT NOT NULL, device TEXT NOT NULL, person TEXT NOT NULL, label TEXT NOT NULL, confirmed INTEGER NOT NULL DEFAULT 0,
   code TEXT, PRIMARY KEY (id, device)
 ) STRICT, WITHOUT ROWID;
 ";
@@ -453,33 +432,25 @@ CREATE TABLE IF NOT EXISTS unconfirmed (
   tries INTEGER NOT NULL, state TEXT NOT NULL, tried_at INTEGER NOT NULL, content TEXT
 ) STRICT;
 CREATE INDEX IF NOT EXISTS unconfirmed_state ON unconfirmed(device, state, kind, tried_at);
-CREATE INDEX IF NOT EXISTS unconfirmed_missed ON unconfirmed(device, made_at) WHERE state IN \
-                           ('missed', 'refused');
-CREATE INDEX IF NOT EXISTS unconfirmed_retried ON unconfirmed(device, made_at) WHERE tries > 0 AND \
-                           state <> 'refused';
+CREATE INDEX IF NOT EXISTS unconfirmed_missed ON unconfirmed(device, made_at) WHERE state IN ('missed', 'refused');
+CREATE INDEX IF NOT EXISTS unconfirmed_retried ON unconfirmed(device, made_at) WHERE tries > 0 AND state <> 'refused';
 ";
 
 /// Copies have their own table, because an older version would show everything in `lines` as signed by its author.
 const HISTORY: &str = "
 CREATE TABLE IF NOT EXISTS copied_lines (
-  seq INTEGER PRIMARY KEY, id TEXT NOT NULL, change_seq INTEGER NOT NULL, read_seq INTEGER, \
-                       room_kind TEXT NOT NULL,
-  room_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, label TEXT, agent TEXT, \
-                       direction TEXT NOT NULL,
-  thread TEXT, notice INTEGER NOT NULL, truncated INTEGER NOT NULL, state TEXT, refused TEXT, code \
-                       TEXT,
+  seq INTEGER PRIMARY KEY, id TEXT NOT NULL, change_seq INTEGER NOT NULL, read_seq INTEGER, room_kind TEXT NOT NULL,
+  room_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, label TEXT, agent TEXT, direction TEXT NOT NULL,
+  thread TEXT, notice INTEGER NOT NULL, truncated INTEGER NOT NULL, state TEXT, refused TEXT, code TEXT,
   bytes INTEGER NOT NULL, at INTEGER NOT NULL, filed_at INTEGER NOT NULL, source TEXT NOT NULL,
-  source_label TEXT NOT NULL, files TEXT, text TEXT NOT NULL, fold TEXT NOT NULL, UNIQUE (id, \
-                       person)
+  source_label TEXT NOT NULL, files TEXT, text TEXT NOT NULL, fold TEXT NOT NULL, UNIQUE (id, person)
 ) STRICT;
 CREATE INDEX IF NOT EXISTS copied_lines_room ON copied_lines(room_kind, room_id, seq);
 CREATE INDEX IF NOT EXISTS copied_lines_time ON copied_lines(room_kind, room_id, at, id);
 CREATE INDEX IF NOT EXISTS copied_lines_unmarked ON copied_lines(room_kind, room_id, seq)
   WHERE direction = 'in' AND read_seq IS NULL;
-CREATE INDEX IF NOT EXISTS copied_lines_thread ON copied_lines(thread, seq) WHERE thread IS NOT \
-                       NULL;
-CREATE INDEX IF NOT EXISTS copied_lines_position ON copied_lines(max(change_seq, \
-                       coalesce(read_seq, 0)));
+CREATE INDEX IF NOT EXISTS copied_lines_thread ON copied_lines(thread, seq) WHERE thread IS NOT NULL;
+CREATE INDEX IF NOT EXISTS copied_lines_position ON copied_lines(max(change_seq, coalesce(read_seq, 0)));
 CREATE INDEX IF NOT EXISTS copied_lines_source ON copied_lines(source, seq, bytes);
 CREATE INDEX IF NOT EXISTS copied_lines_filed ON copied_lines(filed_at, id);
 CREATE VIRTUAL TABLE IF NOT EXISTS copied_lines_found USING fts5(
@@ -490,22 +461,18 @@ INSERT INTO copied_lines_found (copied_lines_found, rank) SELECT 'secure-delete'
 CREATE VIRTUAL TABLE IF NOT EXISTS copied_lines_terms USING fts5vocab('copied_lines_found', 'row');
 
 CREATE INDEX IF NOT EXISTS lines_time ON lines(room_kind, room_id, at, id);
-CREATE INDEX IF NOT EXISTS lines_unmarked ON lines(room_kind, room_id, seq) WHERE direction = 'in' \
-                       AND read_seq IS NULL;
+CREATE INDEX IF NOT EXISTS lines_unmarked ON lines(room_kind, room_id, seq) WHERE direction = 'in' AND read_seq IS NULL;
 CREATE INDEX IF NOT EXISTS lines_position ON lines(max(change_seq, coalesce(read_seq, 0)));
 CREATE INDEX IF NOT EXISTS lines_files ON lines(seq) WHERE files IS NOT NULL;
 CREATE INDEX IF NOT EXISTS lines_agent ON lines(agent, seq) WHERE agent IS NOT NULL;
 
-CREATE TABLE IF NOT EXISTS history_links (device TEXT PRIMARY KEY, choice TEXT NOT NULL, progress \
-                       TEXT NOT NULL) STRICT;
-CREATE TABLE IF NOT EXISTS chat_deletions (room TEXT PRIMARY KEY, count INTEGER NOT NULL, unread \
-                       INTEGER NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS history_links (device TEXT PRIMARY KEY, choice TEXT NOT NULL, progress TEXT NOT NULL) STRICT;
+CREATE TABLE IF NOT EXISTS chat_deletions (room TEXT PRIMARY KEY, count INTEGER NOT NULL, unread INTEGER NOT NULL) STRICT;
 CREATE TABLE IF NOT EXISTS channel_disputes (
   channel TEXT NOT NULL, reporter TEXT NOT NULL, person TEXT NOT NULL, listed INTEGER NOT NULL,
   PRIMARY KEY (channel, reporter, person)
 ) STRICT;
-CREATE TABLE IF NOT EXISTS former_members (person TEXT NOT NULL, channel TEXT NOT NULL, PRIMARY \
-                       KEY (person, channel)) STRICT;
+CREATE TABLE IF NOT EXISTS former_members (person TEXT NOT NULL, channel TEXT NOT NULL, PRIMARY KEY (person, channel)) STRICT;
 ";
 
 const BASELINE: &str = "
@@ -514,36 +481,27 @@ CREATE TABLE kv (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
 CREATE TABLE roster (seq INTEGER PRIMARY KEY, hash TEXT NOT NULL, entry TEXT NOT NULL) STRICT;
 
 CREATE TABLE evidence (
-  id INTEGER PRIMARY KEY AUTOINCREMENT, kind TEXT NOT NULL, at INTEGER NOT NULL, envelope TEXT, \
-                        detail TEXT
+  id INTEGER PRIMARY KEY AUTOINCREMENT, kind TEXT NOT NULL, at INTEGER NOT NULL, envelope TEXT, detail TEXT
 ) STRICT;
 
 CREATE TABLE presence (
-  device TEXT PRIMARY KEY, person TEXT NOT NULL, seq INTEGER NOT NULL, ts INTEGER NOT NULL, body \
-                        TEXT NOT NULL,
+  device TEXT PRIMARY KEY, person TEXT NOT NULL, seq INTEGER NOT NULL, ts INTEGER NOT NULL, body TEXT NOT NULL,
   received_at INTEGER NOT NULL
 ) STRICT;
 
 CREATE TABLE sessions (
-  id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL UNIQUE, name TEXT NOT NULL, agent \
-                        TEXT NOT NULL,
-  tier TEXT NOT NULL, state TEXT NOT NULL, repo TEXT, branch TEXT, doing TEXT, features TEXT NOT \
-                        NULL, host TEXT,
+  id INTEGER PRIMARY KEY AUTOINCREMENT, key_hash TEXT NOT NULL UNIQUE, name TEXT NOT NULL, agent TEXT NOT NULL,
+  tier TEXT NOT NULL, state TEXT NOT NULL, repo TEXT, branch TEXT, doing TEXT, features TEXT NOT NULL, host TEXT,
   agt TEXT, ticket_exp INTEGER, since INTEGER NOT NULL, kept_at INTEGER, closed_at INTEGER
 ) STRICT;
 CREATE UNIQUE INDEX sessions_name ON sessions(name) WHERE closed_at IS NULL;
 
 CREATE TABLE inbox (
-  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, from_device TEXT NOT NULL, \
-                        from_person TEXT NOT NULL,
-  from_label TEXT NOT NULL, from_agent TEXT, session_id INTEGER NOT NULL, session_name TEXT NOT \
-                        NULL, kind TEXT NOT NULL,
-  message_id TEXT NOT NULL, context_id TEXT NOT NULL, task_id TEXT, reply_to TEXT, preview TEXT \
-                        NOT NULL,
-  attachments INTEGER NOT NULL, consent TEXT, wake INTEGER NOT NULL, chain TEXT, stage TEXT NOT \
-                        NULL,
-  bytes INTEGER NOT NULL, ts INTEGER NOT NULL, arrived_at INTEGER NOT NULL, read_at INTEGER, exp \
-                        INTEGER NOT NULL,
+  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, from_device TEXT NOT NULL, from_person TEXT NOT NULL,
+  from_label TEXT NOT NULL, from_agent TEXT, session_id INTEGER NOT NULL, session_name TEXT NOT NULL, kind TEXT NOT NULL,
+  message_id TEXT NOT NULL, context_id TEXT NOT NULL, task_id TEXT, reply_to TEXT, preview TEXT NOT NULL,
+  attachments INTEGER NOT NULL, consent TEXT, wake INTEGER NOT NULL, chain TEXT, stage TEXT NOT NULL,
+  bytes INTEGER NOT NULL, ts INTEGER NOT NULL, arrived_at INTEGER NOT NULL, read_at INTEGER, exp INTEGER NOT NULL,
   message TEXT NOT NULL, UNIQUE (from_device, id)
 ) STRICT;
 CREATE INDEX inbox_session ON inbox(session_id, stage, seq);
@@ -551,30 +509,23 @@ CREATE INDEX inbox_sender ON inbox(from_device, bytes);
 CREATE INDEX inbox_stage ON inbox(stage, read_at);
 CREATE INDEX inbox_time ON inbox(arrived_at, id);
 
-CREATE TABLE seen (device TEXT NOT NULL, id TEXT NOT NULL, until INTEGER NOT NULL, PRIMARY KEY \
-                        (device, id))
+CREATE TABLE seen (device TEXT NOT NULL, id TEXT NOT NULL, until INTEGER NOT NULL, PRIMARY KEY (device, id))
   STRICT, WITHOUT ROWID;
 CREATE INDEX seen_until ON seen(until);
 
 CREATE TABLE outbox (
-  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, to_device TEXT NOT NULL, \
-                        to_person TEXT NOT NULL,
-  type TEXT NOT NULL, class TEXT NOT NULL, bytes INTEGER NOT NULL, attempts INTEGER NOT NULL \
-                        DEFAULT 0,
-  next_at INTEGER NOT NULL DEFAULT 0, code TEXT, fresh_needed INTEGER NOT NULL DEFAULT 0, \
-                        created_at INTEGER NOT NULL,
+  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, to_device TEXT NOT NULL, to_person TEXT NOT NULL,
+  type TEXT NOT NULL, class TEXT NOT NULL, bytes INTEGER NOT NULL, attempts INTEGER NOT NULL DEFAULT 0,
+  next_at INTEGER NOT NULL DEFAULT 0, code TEXT, fresh_needed INTEGER NOT NULL DEFAULT 0, created_at INTEGER NOT NULL,
   exp INTEGER NOT NULL, envelope TEXT NOT NULL
 ) STRICT;
 CREATE INDEX outbox_to ON outbox(to_device, seq, next_at);
 CREATE INDEX outbox_exp ON outbox(exp);
 
 CREATE TABLE sent (
-  id TEXT PRIMARY KEY, session_id INTEGER, session_name TEXT, to_person TEXT NOT NULL, to_device \
-                        TEXT NOT NULL,
-  to_label TEXT NOT NULL, to_agent TEXT, type TEXT NOT NULL, message_id TEXT NOT NULL, context_id \
-                        TEXT NOT NULL,
-  task_id TEXT, reply_to TEXT, stage TEXT NOT NULL, code TEXT, history TEXT NOT NULL, ts INTEGER \
-                        NOT NULL,
+  id TEXT PRIMARY KEY, session_id INTEGER, session_name TEXT, to_person TEXT NOT NULL, to_device TEXT NOT NULL,
+  to_label TEXT NOT NULL, to_agent TEXT, type TEXT NOT NULL, message_id TEXT NOT NULL, context_id TEXT NOT NULL,
+  task_id TEXT, reply_to TEXT, stage TEXT NOT NULL, code TEXT, history TEXT NOT NULL, ts INTEGER NOT NULL,
   exp INTEGER NOT NULL, settled_at INTEGER
 ) STRICT;
 CREATE INDEX sent_session ON sent(session_id, ts);
@@ -588,20 +539,16 @@ CREATE TABLE sent_text (id TEXT PRIMARY KEY, message TEXT NOT NULL) STRICT;
 CREATE TABLE tasks (
   id TEXT NOT NULL, role TEXT NOT NULL, session_id INTEGER NOT NULL, session_name TEXT NOT NULL,
   peer_person TEXT NOT NULL, peer_device TEXT NOT NULL, peer_label TEXT NOT NULL, peer_agent TEXT,
-  context_id TEXT NOT NULL, request_id TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, \
-                        status TEXT NOT NULL,
-  request TEXT NOT NULL, history TEXT NOT NULL, artifacts TEXT NOT NULL, delivery TEXT, chain \
-                        TEXT, grants TEXT,
-  bytes INTEGER NOT NULL, created_at INTEGER NOT NULL, updated_at INTEGER NOT NULL, touched_at \
-                        INTEGER NOT NULL,
+  context_id TEXT NOT NULL, request_id TEXT NOT NULL, title TEXT NOT NULL, state TEXT NOT NULL, status TEXT NOT NULL,
+  request TEXT NOT NULL, history TEXT NOT NULL, artifacts TEXT NOT NULL, delivery TEXT, chain TEXT, grants TEXT,
+  bytes INTEGER NOT NULL, created_at INTEGER NOT NULL, updated_at INTEGER NOT NULL, touched_at INTEGER NOT NULL,
   PRIMARY KEY (id, role)
 ) STRICT;
 CREATE INDEX tasks_session ON tasks(session_id, updated_at);
 CREATE INDEX tasks_state ON tasks(state, touched_at);
 
 CREATE TABLE ancestry (
-  id TEXT PRIMARY KEY, root TEXT NOT NULL, context TEXT, counts INTEGER NOT NULL, at INTEGER NOT \
-                        NULL
+  id TEXT PRIMARY KEY, root TEXT NOT NULL, context TEXT, counts INTEGER NOT NULL, at INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX ancestry_root ON ancestry(root) WHERE counts;
 CREATE INDEX ancestry_context ON ancestry(context, at) WHERE context IS NOT NULL;
@@ -610,20 +557,16 @@ CREATE INDEX ancestry_at ON ancestry(at);
 CREATE TABLE acts (session_id INTEGER PRIMARY KEY, since INTEGER NOT NULL, root TEXT) STRICT;
 
 CREATE TABLE idempotency (
-  scope TEXT NOT NULL, key TEXT NOT NULL, hash TEXT NOT NULL, result TEXT NOT NULL, until INTEGER \
-                        NOT NULL,
+  scope TEXT NOT NULL, key TEXT NOT NULL, hash TEXT NOT NULL, result TEXT NOT NULL, until INTEGER NOT NULL,
   PRIMARY KEY (scope, key)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX idempotency_until ON idempotency(until);
 
 CREATE TABLE lines (
-  seq INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, change_seq INTEGER NOT NULL, room_kind TEXT \
-                        NOT NULL,
-  room_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, label TEXT, agent TEXT, \
-                        direction TEXT NOT NULL,
+  seq INTEGER PRIMARY KEY, id TEXT NOT NULL UNIQUE, change_seq INTEGER NOT NULL, room_kind TEXT NOT NULL,
+  room_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, label TEXT, agent TEXT, direction TEXT NOT NULL,
   text TEXT NOT NULL, fold TEXT NOT NULL, thread TEXT, notice INTEGER NOT NULL DEFAULT 0,
-  truncated INTEGER NOT NULL DEFAULT 0, state TEXT, refused TEXT, bytes INTEGER NOT NULL, at \
-                        INTEGER NOT NULL,
+  truncated INTEGER NOT NULL DEFAULT 0, state TEXT, refused TEXT, bytes INTEGER NOT NULL, at INTEGER NOT NULL,
   filed_at INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX lines_room ON lines(room_kind, room_id, seq);
@@ -639,8 +582,7 @@ INSERT INTO lines_found (lines_found, rank) VALUES ('secure-delete', 1);
 CREATE VIRTUAL TABLE lines_terms USING fts5vocab('lines_found', 'row');
 
 CREATE TABLE line_copies (
-  envelope_id TEXT PRIMARY KEY, line_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, \
-                        state TEXT NOT NULL,
+  envelope_id TEXT PRIMARY KEY, line_id TEXT NOT NULL, person TEXT NOT NULL, device TEXT NOT NULL, state TEXT NOT NULL,
   code TEXT, exp INTEGER NOT NULL
 ) STRICT;
 CREATE INDEX line_copies_line ON line_copies(line_id, person);
@@ -657,28 +599,23 @@ CREATE TABLE channels_left (id TEXT PRIMARY KEY, until INTEGER NOT NULL) STRICT;
 CREATE TABLE read_cursors (room TEXT PRIMARY KEY, up_to INTEGER NOT NULL) STRICT;
 
 CREATE TABLE grants (
-  subject TEXT PRIMARY KEY, grant TEXT NOT NULL, ts INTEGER NOT NULL, gid TEXT NOT NULL, by_device \
-                        TEXT NOT NULL,
+  subject TEXT PRIMARY KEY, grant TEXT NOT NULL, ts INTEGER NOT NULL, gid TEXT NOT NULL, by_device TEXT NOT NULL,
   again INTEGER NOT NULL DEFAULT 0, warned TEXT
 ) STRICT;
 
-CREATE TABLE grant_review (subject TEXT PRIMARY KEY, levels TEXT NOT NULL, lapsed_at INTEGER NOT \
-                        NULL) STRICT;
+CREATE TABLE grant_review (subject TEXT PRIMARY KEY, levels TEXT NOT NULL, lapsed_at INTEGER NOT NULL) STRICT;
 
 CREATE TABLE grant_peers (device TEXT PRIMARY KEY, snapshot_at INTEGER NOT NULL) STRICT;
 
 CREATE TABLE held (
-  device TEXT NOT NULL, id TEXT NOT NULL, envelope TEXT NOT NULL, payload TEXT NOT NULL, \
-                        session_id INTEGER,
-  person TEXT NOT NULL, kind TEXT NOT NULL, task TEXT, shown TEXT NOT NULL, at INTEGER NOT NULL, \
-                        exp INTEGER NOT NULL,
+  device TEXT NOT NULL, id TEXT NOT NULL, envelope TEXT NOT NULL, payload TEXT NOT NULL, session_id INTEGER,
+  person TEXT NOT NULL, kind TEXT NOT NULL, task TEXT, shown TEXT NOT NULL, at INTEGER NOT NULL, exp INTEGER NOT NULL,
   PRIMARY KEY (device, id)
 ) STRICT;
 CREATE INDEX held_person ON held(person, at);
 
 CREATE TABLE contact_requests (
-  device TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL UNIQUE, envelope TEXT NOT NULL, \
-                        payload TEXT NOT NULL,
+  device TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL UNIQUE, envelope TEXT NOT NULL, payload TEXT NOT NULL,
   at INTEGER NOT NULL, exp INTEGER NOT NULL, PRIMARY KEY (device, id)
 ) STRICT;
 
@@ -686,20 +623,16 @@ CREATE TABLE contact_sent (
   person TEXT PRIMARY KEY, line_id TEXT NOT NULL, at INTEGER NOT NULL, answered_at INTEGER
 ) STRICT;
 
-CREATE TABLE suggestions (id TEXT PRIMARY KEY, agent TEXT NOT NULL, email TEXT NOT NULL, at \
-                        INTEGER NOT NULL) STRICT;
+CREATE TABLE suggestions (id TEXT PRIMARY KEY, agent TEXT NOT NULL, email TEXT NOT NULL, at INTEGER NOT NULL) STRICT;
 
-CREATE TABLE cards (person TEXT PRIMARY KEY, card TEXT NOT NULL, seq INTEGER NOT NULL, at INTEGER \
-                        NOT NULL) STRICT;
+CREATE TABLE cards (person TEXT PRIMARY KEY, card TEXT NOT NULL, seq INTEGER NOT NULL, at INTEGER NOT NULL) STRICT;
 
 CREATE TABLE card_asks (
-  person TEXT NOT NULL, direction TEXT NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (person, \
-                        direction)
+  person TEXT NOT NULL, direction TEXT NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (person, direction)
 ) STRICT;
 
 CREATE TABLE notices (
-  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, category TEXT NOT NULL, room \
-                        TEXT, person TEXT,
+  seq INTEGER PRIMARY KEY AUTOINCREMENT, id TEXT NOT NULL UNIQUE, category TEXT NOT NULL, room TEXT, person TEXT,
   line_id TEXT, device TEXT, text TEXT, at INTEGER NOT NULL, acked_at INTEGER
 ) STRICT;
 CREATE INDEX notices_unseen ON notices(seq) WHERE acked_at IS NULL;
@@ -708,8 +641,7 @@ CREATE INDEX notices_room ON notices(room) WHERE room IS NOT NULL;
 CREATE TABLE spent (jti TEXT PRIMARY KEY, exp INTEGER NOT NULL) STRICT;
 
 CREATE TABLE dir_persons (
-  person TEXT PRIMARY KEY, log TEXT NOT NULL, keys TEXT NOT NULL, size INTEGER NOT NULL, \
-                        verified_at INTEGER NOT NULL,
+  person TEXT PRIMARY KEY, log TEXT NOT NULL, keys TEXT NOT NULL, size INTEGER NOT NULL, verified_at INTEGER NOT NULL,
   tombstone INTEGER NOT NULL DEFAULT 0
 ) STRICT;
 ";

@@ -47,8 +47,8 @@ pub(crate) struct SentRow {
     pub(crate) exp: Ms,
 }
 
-pub(super) const COLUMNS: &str = "id, session_id, session_name, to_person, to_device, to_label, \
-                                  to_agent, type, message_id,
+pub(super) const COLUMNS: &str =
+    "id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
   context_id, task_id, reply_to, stage, code, history, ts, exp";
 
 pub(super) fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
@@ -77,8 +77,7 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
 /// Adds a message that was just accepted.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SentRow) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO sent (id, session_id, session_name, to_person, to_device, to_label, \
-         to_agent, type, message_id,
+        "INSERT INTO sent (id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
            context_id, task_id, reply_to, stage, code, history, ts, exp)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17)",
         params![
@@ -162,8 +161,7 @@ pub(crate) fn overdue(
 ) -> Result<Vec<Ulid>, StoreError> {
     view.rows(
         "SELECT id FROM sent WHERE settled_at IS NULL AND exp <= ?1
-           AND (stage IN ('relayed', 'held') OR (stage = 'accepted' AND id IN (SELECT id FROM \
-         withdrawals))) ORDER BY exp LIMIT ?2",
+           AND (stage IN ('relayed', 'held') OR (stage = 'accepted' AND id IN (SELECT id FROM withdrawals))) ORDER BY exp LIMIT ?2",
         params![before.as_i64(), i64::try_from(limit).unwrap_or(i64::MAX)],
         |row| ColumnReader::of(row).parse_text(),
     )
@@ -180,8 +178,8 @@ pub(crate) fn awaits_receipt(
     view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<bool, StoreError> {
-    let sql = "SELECT 1 FROM sent WHERE settled_at IS NULL AND stage IN ('accepted', 'relayed', \
-               'held')
+    let sql =
+        "SELECT 1 FROM sent WHERE settled_at IS NULL AND stage IN ('accepted', 'relayed', 'held')
                AND type = 'message' AND to_device = ?1 LIMIT 1";
     Ok(view.row(sql, [device.as_str()], |_| Ok(()))?.is_some())
 }
@@ -269,8 +267,7 @@ pub(crate) fn has_live_status_since(
     since: Ms,
 ) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent
-               WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage NOT IN \
-               ('expired', 'rejected') LIMIT 1";
+               WHERE task_id = ?1 AND type = 'task.status' AND ts >= ?2 AND stage NOT IN ('expired', 'rejected') LIMIT 1";
     Ok(view.row(sql, params![task.as_str(), since.as_i64()], |_| Ok(()))?.is_some())
 }
 
@@ -291,15 +288,11 @@ pub(crate) fn page(
     // A cursor whose message was deleted still works by its timestamp.
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent \
-             IS NOT NULL
-               AND (?2 = 0 OR (stage IN ('handed_to_agent', 'read') AND (task_id IS NULL OR EXISTS \
-             (
-                 SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND \
-             touched_at < sent.ts
+            "SELECT {COLUMNS} FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent IS NOT NULL
+               AND (?2 = 0 OR (stage IN ('handed_to_agent', 'read') AND (task_id IS NULL OR EXISTS (
+                 SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND touched_at < sent.ts
                    AND state NOT IN
-                     ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-             'TASK_STATE_REJECTED')))))
+                     ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')))))
                AND (ts < ?3 OR (ts = ?3 AND rowid < (SELECT rowid FROM sent WHERE id = ?4)))
              ORDER BY ts DESC, rowid DESC LIMIT ?5"
         ),
@@ -342,12 +335,9 @@ pub(crate) fn was_approved(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
 
 /// Selects what was sent after a row of `unconfirmed`, and what that must not follow: a message to
 /// the same agent, the cancel of its task, or a later status.
-const LATER: &str = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid \
-                     AND later.to_device = first.to_device
-               WHERE first.id = unconfirmed.envelope_id AND (later.to_agent = first.to_agent OR \
-                     (later.task_id = first.task_id
-                 AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = \
-                     later.type))))";
+const LATER: &str = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid AND later.to_device = first.to_device
+               WHERE first.id = unconfirmed.envelope_id AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
+                 AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = later.type))))";
 
 /// Whether an unconfirmed envelope must not be sent again, because of a later one.
 pub(crate) fn is_superseded(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
@@ -362,8 +352,7 @@ pub(crate) fn is_superseded(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, S
 pub(crate) fn is_overtaken(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = format!(
         "SELECT 1 FROM unconfirmed WHERE envelope_id = ?1 AND (content IS NULL OR EXISTS ({LATER}
-           AND (later.type = 'task.cancel' OR later.stage NOT IN ('accepted', 'relayed', \
-         'rejected', 'expired'))))"
+           AND (later.type = 'task.cancel' OR later.stage NOT IN ('accepted', 'relayed', 'rejected', 'expired'))))"
     );
     Ok(view.row(&sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
@@ -371,8 +360,7 @@ pub(crate) fn is_overtaken(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
 /// Deletes a record. The envelopes that it supersedes lose their content, so that they stay superseded.
 pub(super) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
     let sql = format!(
-        "UPDATE unconfirmed SET content = NULL WHERE device = (SELECT to_device FROM sent WHERE \
-         id = ?1)
+        "UPDATE unconfirmed SET content = NULL WHERE device = (SELECT to_device FROM sent WHERE id = ?1)
            AND kind = 'sealed' AND EXISTS ({LATER} AND later.id = ?1)"
     );
     tx.execute(&sql, params![id.as_str()])?;

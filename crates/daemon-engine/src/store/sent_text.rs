@@ -31,8 +31,7 @@ pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<Value>, St
 pub(crate) fn delete_orphaned(tx: &mut StoreTx<'_>, most: u32) -> Result<usize, StoreError> {
     tx.execute(
         "DELETE FROM sent_text WHERE rowid IN (
-           SELECT rowid FROM sent_text WHERE NOT EXISTS (SELECT 1 FROM sent WHERE sent.id = \
-         sent_text.id) LIMIT ?1)",
+           SELECT rowid FROM sent_text WHERE NOT EXISTS (SELECT 1 FROM sent WHERE sent.id = sent_text.id) LIMIT ?1)",
         params![most],
     )
 }

@@ -39,8 +39,7 @@ impl SessionKind {
     pub(super) fn sql(property: fn(Self) -> bool) -> String {
         format!(
             "CASE WHEN is_guest THEN {} WHEN is_worker THEN {} WHEN agent = 'cli' THEN {}
-                  WHEN agent = '{OFFER_CLIENT}' THEN {} WHEN agent = '{SHARE_CLIENT}' THEN {} ELSE \
-             {} END",
+                  WHEN agent = '{OFFER_CLIENT}' THEN {} WHEN agent = '{SHARE_CLIENT}' THEN {} ELSE {} END",
             property(Self::Guest),
             property(Self::Worker),
             property(Self::Terminal),

@@ -111,10 +111,8 @@ impl SessionRow {
     }
 }
 
-const COLUMNS: &str = "id, key_hash, name, agent, tier, state, repo, branch, doing, features, \
-                       host, agt, ticket_exp,
-  since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, \
-                       is_guest,
+const COLUMNS: &str = "id, key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
+  since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest,
     dormant AND kept_at IS NOT NULL, about";
 
 fn read(row: &Row<'_>) -> ColumnResult<SessionRow> {
@@ -193,11 +191,9 @@ pub(crate) fn at_address(
         "WITH named AS (
           SELECT id, folder, closed_at, {is_window} AS is_window
           FROM sessions WHERE name = ?1),
-        latest AS (SELECT * FROM named ORDER BY closed_at IS NULL DESC, closed_at DESC, id DESC \
-         LIMIT 1)
+        latest AS (SELECT * FROM named ORDER BY closed_at IS NULL DESC, closed_at DESC, id DESC LIMIT 1)
         SELECT named.id FROM named, latest
-        WHERE named.closed_at IS NULL OR (named.is_window AND latest.is_window AND named.folder IS \
-         latest.folder)"
+        WHERE named.closed_at IS NULL OR (named.is_window AND latest.is_window AND named.folder IS latest.folder)"
     );
     view.rows(&sql, params![name.as_str()], |row| ColumnReader::of(row).row_id().map(SessionId))
 }
@@ -217,8 +213,7 @@ pub(crate) fn open(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError
 /// Lists the open sessions, without the ended ones that have no unread mail and no open task.
 pub(crate) fn unfinished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND (kept_at IS NULL OR agent = \
-         'cli'
+        "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND (kept_at IS NULL OR agent = 'cli'
            OR id IN (SELECT session_id FROM inbox WHERE stage IN ('delivered', 'handed_to_agent'))
            OR id IN (SELECT session_id FROM tasks WHERE {OPEN}))"
     );
@@ -245,14 +240,11 @@ pub(crate) fn kept_in_folder(
 pub(crate) fn finished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM sessions AS s WHERE closed_at IS NULL AND kept_at IS NOT NULL
-           AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = s.id AND stage IN ('delivered', \
-         'handed_to_agent'))
+           AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = s.id AND stage IN ('delivered', 'handed_to_agent'))
            AND NOT EXISTS (SELECT 1 FROM held WHERE session_id = s.id)
-           AND NOT EXISTS (SELECT 1 FROM inbox WHERE withheld IS NOT NULL AND session_name = \
-         s.name)
+           AND NOT EXISTS (SELECT 1 FROM inbox WHERE withheld IS NOT NULL AND session_name = s.name)
            AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = s.id AND state NOT IN
-             ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-         'TASK_STATE_REJECTED'))
+             ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED'))
          ORDER BY kept_at, id"
     );
     view.rows(&sql, (), read)
@@ -265,8 +257,7 @@ pub(crate) fn in_channel(
 ) -> Result<Vec<SessionRow>, StoreError> {
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND NOT dormant AND channels \
-             IS NOT NULL
+            "SELECT {COLUMNS} FROM sessions WHERE closed_at IS NULL AND NOT dormant AND channels IS NOT NULL
                AND ?1 IN (SELECT value FROM json_each(channels))"
         ),
         params![channel.as_str()],
@@ -312,12 +303,9 @@ pub(crate) fn count_open(view: &StoreReader<'_>, guests: bool) -> Result<u64, St
 /// Inserts a session, ignoring the row's own id.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<SessionId, StoreError> {
     tx.execute(
-        "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, \
-         host, agt, ticket_exp,
-           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, \
-         is_worker, title, is_guest, held_since)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, \
-         ?19, ?20,
+        "INSERT INTO sessions (key_hash, name, agent, tier, state, repo, branch, doing, features, host, agt, ticket_exp,
+           since, kept_at, closed_at, folder, wished, channels, hooks, parent_id, scope, is_worker, title, is_guest, held_since)
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20,
            ?21, ?22, ?23, ?24, ?13)",
         params![
             row.key_hash,
@@ -352,10 +340,8 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<SessionId
 /// Updates a session, except for its key, tree position, title and guest flag.
 pub(crate) fn update(tx: &mut StoreTx<'_>, row: &SessionRow) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE sessions SET name = ?2, agent = ?3, tier = ?4, state = ?5, repo = ?6, branch = \
-         ?7, doing = ?8,
-           features = ?9, host = ?10, agt = ?11, ticket_exp = ?12, since = ?13, kept_at = ?14, \
-         closed_at = ?15,
+        "UPDATE sessions SET name = ?2, agent = ?3, tier = ?4, state = ?5, repo = ?6, branch = ?7, doing = ?8,
+           features = ?9, host = ?10, agt = ?11, ticket_exp = ?12, since = ?13, kept_at = ?14, closed_at = ?15,
            folder = ?16, wished = ?17, channels = ?18, hooks = ?19, dormant = ?20
          WHERE id = ?1",
         params![
@@ -408,8 +394,7 @@ pub(crate) fn transfer_work(
     inbox::apply_to_many(tx, InboxEvent::TakenOver { from, to, since })?;
     tx.execute(
         "UPDATE tasks SET session_id = ?2 WHERE session_id = ?1 AND (state NOT IN
-           ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', \
-         'TASK_STATE_REJECTED')
+           ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')
            OR role = 'requester' AND updated_at > ?3)",
         params![from.0, to.0, since.as_i64()],
     )?;

@@ -82,8 +82,7 @@ pub(crate) fn nth_latest_arrival(
     since: Ms,
 ) -> Result<Option<Ms>, StoreError> {
     view.row(
-        "SELECT arrived_at FROM inbox WHERE session_id = ?1 AND from_person = ?2 AND arrived_at > \
-         ?3
+        "SELECT arrived_at FROM inbox WHERE session_id = ?1 AND from_person = ?2 AND arrived_at > ?3
            AND share_runs IS NOT NULL ORDER BY arrived_at DESC LIMIT 1 OFFSET ?4 - 1",
         params![
             question.session.0,
@@ -98,7 +97,6 @@ pub(crate) fn nth_latest_arrival(
 /// Whether a share, a fresh conversation or the person sent this message, in place of an agent.
 pub(crate) fn is_answer(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent JOIN sessions ON sessions.id = session_id
-               WHERE sent.id = ?1 AND (share IS NOT NULL OR (sessions.agent = ?2 AND NOT \
-               automatic))";
+               WHERE sent.id = ?1 AND (share IS NOT NULL OR (sessions.agent = ?2 AND NOT automatic))";
     Ok(view.row(sql, [id.as_str(), messaging_ipc::share::CLIENT_KIND], |_| Ok(()))?.is_some())
 }

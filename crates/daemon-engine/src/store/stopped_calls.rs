@@ -34,8 +34,7 @@ pub(crate) fn list_open(
         "SELECT id, session_id, request, hash, decision FROM stopped_calls AS call
          WHERE exp > ?1 AND (?2 IS NULL OR session_id = ?2)
            AND EXISTS (SELECT 1 FROM sessions WHERE id = call.session_id AND kept_at IS NULL)
-           AND EXISTS (SELECT 1 FROM inbox WHERE id = call.request AND session_id = \
-         call.session_id AND {})
+           AND EXISTS (SELECT 1 FROM inbox WHERE id = call.request AND session_id = call.session_id AND {})
          ORDER BY rowid",
         actionable_condition_sql()
     );

@@ -50,8 +50,7 @@ pub(crate) fn run(
             "DELETE FROM channels_left WHERE rowid IN (
                SELECT rowid FROM channels_left WHERE until <= ?1
                AND rowid <= (SELECT max(rowid) FROM channels_left) - 10000 AND NOT EXISTS (
-                 SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id) \
-             LIMIT ?2)",
+                 SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id) LIMIT ?2)",
             now,
         ),
         (
@@ -198,17 +197,13 @@ mod tests {
             ("idempotency", "INSERT INTO idempotency SELECT 's', i, 'h', '{}', 1"),
             (
                 "inbox",
-                "INSERT INTO inbox (id, from_device, from_person, from_label, session_id, \
-                 session_name, kind, message_id,
-                   context_id, preview, attachments, wake, stage, bytes, ts, arrived_at, read_at, \
-                 exp, message)
-                 SELECT i, 'd', 'p', 'l', 1, 's', 'message', i, i, '', 0, 0, 'read', 1, 1, 1, 1, \
-                 1, '{}'",
+                "INSERT INTO inbox (id, from_device, from_person, from_label, session_id, session_name, kind, message_id,
+                   context_id, preview, attachments, wake, stage, bytes, ts, arrived_at, read_at, exp, message)
+                 SELECT i, 'd', 'p', 'l', 1, 's', 'message', i, i, '', 0, 0, 'read', 1, 1, 1, 1, 1, '{}'",
             ),
             (
                 "sent",
-                "INSERT INTO sent (id, to_person, to_device, to_label, type, message_id, \
-                 context_id, stage, history, ts, exp,
+                "INSERT INTO sent (id, to_person, to_device, to_label, type, message_id, context_id, stage, history, ts, exp,
                    settled_at) SELECT i, 'p', 'd', 'l', 'message', i, i, 'read', '[]', 1, 1, 1",
             ),
             ("sent_text", "INSERT INTO sent_text SELECT i, '{}'"),

@@ -126,8 +126,7 @@ fn parse_role(text: &str) -> Option<TaskRole> {
     [TaskRole::Requester, TaskRole::Executor].into_iter().find(|role| role_name(*role) == text)
 }
 
-const COLUMNS: &str = "id, role, session_id, session_name, peer_person, peer_device, peer_label, \
-                       peer_agent, context_id,
+const COLUMNS: &str = "id, role, session_id, session_name, peer_person, peer_device, peer_label, peer_agent, context_id,
   request_id, title, state, status, delivery, chain, bytes, created_at, updated_at, touched_at,
   ended_here, late";
 
@@ -167,13 +166,10 @@ pub(crate) fn insert(
     grants: Option<&Value>,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO tasks (id, role, session_id, session_name, peer_person, peer_device, \
-         peer_label, peer_agent,
-           context_id, request_id, title, state, status, request, history, artifacts, delivery, \
-         chain, grants, bytes,
+        "INSERT INTO tasks (id, role, session_id, session_name, peer_person, peer_device, peer_label, peer_agent,
+           context_id, request_id, title, state, status, request, history, artifacts, delivery, chain, grants, bytes,
            created_at, updated_at, touched_at)
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, \
-         ?19, ?20, ?21, ?22,
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18, ?19, ?20, ?21, ?22,
            ?23)",
         params![
             row.id.as_str(),
@@ -247,8 +243,7 @@ pub(crate) fn grants(view: &StoreReader<'_>, row: &TaskRow) -> Result<Option<Val
 /// Updates a task's mutable fields, except its contents.
 pub(crate) fn update(tx: &mut StoreTx<'_>, row: &TaskRow) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, \
-         touched_at = ?8,
+        "UPDATE tasks SET state = ?3, status = ?4, delivery = ?5, bytes = ?6, updated_at = ?7, touched_at = ?8,
            ended_here = ?9, late = ?10 WHERE id = ?1 AND role = ?2",
         params![
             row.id.as_str(),
@@ -309,8 +304,7 @@ pub(crate) fn set_follow_ups(
 pub(crate) fn abandoned(view: &StoreReader<'_>, before: Ms) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM tasks WHERE state IN (?1, ?2) AND role = 'executor' AND \
-             touched_at <= ?3
+            "SELECT {COLUMNS} FROM tasks WHERE state IN (?1, ?2) AND role = 'executor' AND touched_at <= ?3
              ORDER BY touched_at"
         ),
         params![
@@ -322,8 +316,8 @@ pub(crate) fn abandoned(view: &StoreReader<'_>, before: Ms) -> Result<Vec<TaskRo
     )
 }
 
-const OPEN: &str = "state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING', \
-                    'TASK_STATE_INPUT_REQUIRED',
+const OPEN: &str =
+    "state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING', 'TASK_STATE_INPUT_REQUIRED',
   'TASK_STATE_AUTH_REQUIRED')";
 
 /// Returns the open tasks of a role.
@@ -341,8 +335,7 @@ pub(crate) fn without_session(
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
            AND id NOT IN ({WITHHELD_TASKS})
-           AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS \
-         NULL
+           AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL
              AND (kept_at IS NULL OR max(kept_at, tasks.created_at) > ?1))"
     );
     view.rows(&sql, params![kept_until.as_i64()], read)
@@ -351,10 +344,8 @@ pub(crate) fn without_session(
 /// Returns the tasks whose request expired before a local agent was shown it.
 pub(crate) fn expired_unseen(view: &StoreReader<'_>, now: Ms) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' \
-         AND artifacts = '[]'
-           AND EXISTS (SELECT 1 FROM inbox WHERE inbox.id = request_id AND stage = 'delivered' AND \
-         exp <= ?1)"
+        "SELECT {COLUMNS} FROM tasks WHERE state = 'TASK_STATE_SUBMITTED' AND role = 'executor' AND artifacts = '[]'
+           AND EXISTS (SELECT 1 FROM inbox WHERE inbox.id = request_id AND stage = 'delivered' AND exp <= ?1)"
     );
     view.rows(&sql, params![now.as_i64()], read)
 }
@@ -378,8 +369,7 @@ pub(crate) fn awaited_request_ids(
 ) -> Result<Vec<Ulid>, StoreError> {
     let names: Vec<&str> = names.iter().map(SessionName::as_str).collect();
     view.rows(
-        "SELECT request_id FROM tasks WHERE role = 'requester' AND instr(?1, ',' || session_name \
-         || ',') > 0
+        "SELECT request_id FROM tasks WHERE role = 'requester' AND instr(?1, ',' || session_name || ',') > 0
            AND state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING', 'TASK_STATE_INPUT_REQUIRED',
              'TASK_STATE_AUTH_REQUIRED')
          ORDER BY updated_at DESC, id DESC LIMIT ?2",
@@ -389,11 +379,9 @@ pub(crate) fn awaited_request_ids(
 }
 
 /// The SQL condition for a filter. The states are passed as one string, each enclosed in commas.
-const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ',' || state || ',') \
-                      > 0)
+const FILTER: &str = "(?2 IS NULL OR role = ?2) AND (?3 IS NULL OR instr(?3, ',' || state || ',') > 0)
   AND (?4 IS NULL OR context_id = ?4)
-  AND (?5 IS NULL OR peer_person || '/' || peer_agent || '@' || peer_label = ?5) AND updated_at >= \
-                      ?6";
+  AND (?5 IS NULL OR peer_person || '/' || peer_agent || '@' || peer_label = ?5) AND updated_at >= ?6";
 
 /// Returns the SQL condition that selects the filter's sessions. When all sessions are selected, a
 /// task between two sessions of this device counts once.
@@ -406,8 +394,7 @@ fn session_filter_sql(filter: &TaskListFilter<'_>) -> &'static str {
         }
         None => {
             "?1 IS NULL AND (?2 IS NOT NULL OR role = 'requester'
-               OR NOT EXISTS (SELECT 1 FROM tasks AS own WHERE own.id = tasks.id AND own.role = \
-             'requester'))"
+               OR NOT EXISTS (SELECT 1 FROM tasks AS own WHERE own.id = tasks.id AND own.role = 'requester'))"
         }
     }
 }
@@ -497,8 +484,8 @@ pub(crate) fn remove_follow_up(
     task: &TaskRow,
     message_id: &str,
 ) -> Result<(), StoreError> {
-    let sql = "UPDATE tasks SET history = (SELECT json_group_array(json(value)) FROM \
-               json_each(history)
+    let sql =
+        "UPDATE tasks SET history = (SELECT json_group_array(json(value)) FROM json_each(history)
                                            WHERE value ->> 'messageId' IS NOT ?2)
                WHERE id = ?1 AND role = 'executor'";
     tx.execute(sql, params![task.id.as_str(), message_id]).map(drop)

@@ -58,8 +58,7 @@ pub(crate) fn put_unknown(
     )?;
     tx.execute(
         "DELETE FROM tombstones WHERE person = ?1 AND id IN (
-           SELECT id FROM tombstones WHERE person = ?1 AND kind = 'unknown' ORDER BY until DESC \
-         LIMIT -1 OFFSET ?2)",
+           SELECT id FROM tombstones WHERE person = ?1 AND kind = 'unknown' ORDER BY until DESC LIMIT -1 OFFSET ?2)",
         params![author.as_str(), MAX_UNKNOWN],
     )
     .map(drop)

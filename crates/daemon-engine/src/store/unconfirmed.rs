@@ -134,8 +134,7 @@ pub(crate) fn mark_missed(
     active_at: Ms,
 ) -> Result<bool, StoreError> {
     let sql = "UPDATE unconfirmed SET state = 'missed'
-               WHERE device = ?1 AND state = 'relayed' AND kind IN ('chat', 'change', 'sealed') \
-               AND tried_at < ?2";
+               WHERE device = ?1 AND state = 'relayed' AND kind IN ('chat', 'change', 'sealed') AND tried_at < ?2";
     Ok(tx.execute(sql, params![device.as_str(), active_at.as_i64()])? > 0)
 }
 
@@ -154,12 +153,9 @@ pub(crate) fn mark_expired(
         "UPDATE unconfirmed SET state = 'missed' WHERE device = ?1 AND state = 'relayed' AND kind \
          = 'change' AND tried_at < ?2",
         "UPDATE unconfirmed SET state = 'missed' WHERE rowid = CASE
-           WHEN (SELECT max(tried_at) FROM unconfirmed WHERE device = ?1 AND state = 'relayed' AND \
-         kind = 'chat') < ?2
-            AND NOT EXISTS (SELECT 1 FROM unconfirmed WHERE device = ?1 AND state = 'queued' AND \
-         kind = 'chat')
-           THEN (SELECT rowid FROM unconfirmed WHERE device = ?1 AND kind = 'chat' ORDER BY tries \
-         = 0, made_at LIMIT 1) END",
+           WHEN (SELECT max(tried_at) FROM unconfirmed WHERE device = ?1 AND state = 'relayed' AND kind = 'chat') < ?2
+            AND NOT EXISTS (SELECT 1 FROM unconfirmed WHERE device = ?1 AND state = 'queued' AND kind = 'chat')
+           THEN (SELECT rowid FROM unconfirmed WHERE device = ?1 AND kind = 'chat' ORDER BY tries = 0, made_at LIMIT 1) END",
     ] {
         tx.execute(sql, params![device.as_str(), expired_at.as_i64()])?;
     }
@@ -187,8 +183,7 @@ pub(crate) fn next_due(
     };
     let sql = format!(
         "SELECT {COLUMNS} FROM {rows} AND state IN ('missed', 'refused')
-           AND ({DUE_AT} <= ?3 OR (state = 'refused' AND tried_at <= ?2 AND ?2 < ?3)) ORDER BY \
-         made_at, rowid LIMIT 1"
+           AND ({DUE_AT} <= ?3 OR (state = 'refused' AND tried_at <= ?2 AND ?2 < ?3)) ORDER BY made_at, rowid LIMIT 1"
     );
     view.row(&sql, params![device.as_str(), rekeyed_at.as_i64(), now.as_i64()], read)
 }
@@ -196,8 +191,7 @@ pub(crate) fn next_due(
 /// Lists the sealed envelopes that may still wait at the relay, newest first.
 pub(crate) fn sealed_at_relay(view: &StoreReader<'_>) -> Result<Vec<UnconfirmedRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM unconfirmed WHERE kind = 'sealed' AND state IN ('relayed', \
-         'missed')
+        "SELECT {COLUMNS} FROM unconfirmed WHERE kind = 'sealed' AND state IN ('relayed', 'missed')
          ORDER BY made_at DESC, rowid DESC"
     );
     view.rows(&sql, (), read)
@@ -206,8 +200,7 @@ pub(crate) fn sealed_at_relay(view: &StoreReader<'_>) -> Result<Vec<UnconfirmedR
 /// Lists the devices that have rows, without reading all of them.
 pub(crate) fn devices(view: &StoreReader<'_>) -> Result<Vec<MachineId>, StoreError> {
     let sql = "WITH RECURSIVE found(id) AS (SELECT min(device) FROM unconfirmed
-                 UNION ALL SELECT (SELECT min(device) FROM unconfirmed WHERE device > id) FROM \
-               found WHERE id IS NOT NULL)
+                 UNION ALL SELECT (SELECT min(device) FROM unconfirmed WHERE device > id) FROM found WHERE id IS NOT NULL)
                SELECT id FROM found WHERE id IS NOT NULL";
     view.rows(sql, (), |row| ColumnReader::of(row).parse_text())
 }
@@ -236,8 +229,7 @@ pub(crate) fn clear(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
 pub(crate) fn adopt_older(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let sql = format!(
         "INSERT OR IGNORE INTO unconfirmed ({COLUMNS}, state, tried_at, content)
-         SELECT envelope_id, device, 'change', made_at, 0, iif(rejected, 'refused', 'relayed'), \
-         sent_at, json_object('conv', json(conv))
+         SELECT envelope_id, device, 'change', made_at, 0, iif(rejected, 'refused', 'relayed'), sent_at, json_object('conv', json(conv))
          FROM channel_changes"
     );
     tx.execute(&sql, ())?;

@@ -40,8 +40,8 @@ pub(crate) struct WorkerRow {
     pub(crate) stoppable: Option<bool>,
 }
 
-const SELECT: &str = "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, \
-                      harness, cwd, branch,
+const SELECT: &str =
+    "SELECT session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
   keeper, started_at, command, conversation, stopping, result, stoppable FROM workers";
 
 fn read(row: &Row<'_>) -> ColumnResult<WorkerRow> {
@@ -76,10 +76,8 @@ fn process_to_json(process: Option<ProcessId>) -> Option<String> {
 /// Adds a worker that has not started yet.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, \
-         harness, cwd, branch,
-           keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, \
-         ?12, ?13)",
+        "INSERT INTO workers (session_id, keeper_hash, task, parent, depth, steer_key, push, harness, cwd, branch,
+           keeper, started_at, stoppable) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13)",
         params![
             row.session.0,
             row.keeper_hash,
@@ -103,8 +101,7 @@ pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreE
 pub(crate) fn update(tx: &mut StoreTx<'_>, row: &WorkerRow) -> Result<(), StoreError> {
     let result = row.result.as_ref().map(|result| json!(result).to_string());
     tx.execute(
-        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = \
-         ?6,
+        "UPDATE workers SET command = ?2, conversation = ?3, stopping = ?4, result = ?5, branch = ?6,
            tail = iif(?5 IS NULL, tail, '') WHERE session_id = ?1",
         params![
             row.session.0,
@@ -272,12 +269,9 @@ pub(crate) fn has_news(
     let news_row = view.row(
         "SELECT 1 FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed
            AND (relation = 'child' OR from_device = ?2
-             AND from_agent IN (SELECT name FROM sessions WHERE agent = 'cli' AND closed_at IS \
-         NULL))
-         UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task \
-         AND role = 'requester'
-           WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> \
-         'TASK_STATE_WORKING'",
+             AND from_agent IN (SELECT name FROM sessions WHERE agent = 'cli' AND closed_at IS NULL))
+         UNION ALL SELECT 1 FROM news JOIN workers ON task = news.id JOIN tasks ON tasks.id = task AND role = 'requester'
+           WHERE news.session_id = ?1 AND news.kind = 'requested' AND NOT offered AND state <> 'TASK_STATE_WORKING'",
         params![session.0, own.map(MachineId::as_str)],
         |_| Ok(()),
     )?;

@@ -331,10 +331,8 @@ fn a_full_outbox_refuses_new_mail_and_keeps_the_old() {
     let store = super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
-             INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, \
-             envelope)
-             SELECT printf('01HF7YAT00%016d', i), (SELECT device FROM presence), 'x', 'message', \
-             'contact', 1, 0, 9000000000000, '{}' FROM n",
+             INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope)
+             SELECT printf('01HF7YAT00%016d', i), (SELECT device FROM presence), 'x', 'message', 'contact', 1, 0, 9000000000000, '{}' FROM n",
             (),
         )?;
         Ok(())
@@ -431,10 +429,8 @@ fn a_refusal_that_cannot_be_sent_does_not_fill_the_disk() {
     let store = super::fixture::write(store, move |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
-             INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, \
-             envelope, next_at)
-             SELECT printf('01HF7YAT00%016d', i), ?2, 'alice', 'message', 'contact', 1, 0, \
-             9000000000000, '{}', ?1 FROM n",
+             INSERT INTO outbox (id, to_device, to_person, type, class, bytes, created_at, exp, envelope, next_at)
+             SELECT printf('01HF7YAT00%016d', i), ?2, 'alice', 'message', 'contact', 1, 0, 9000000000000, '{}', ?1 FROM n",
             (1_800_000_000_000_i64 + 600_000, device.as_str()),
         )?;
         Ok(())

@@ -527,8 +527,7 @@ fn the_persons_settings_hooks_and_variables_do_not_misdirect_parallel_workers() 
 fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
     let shop = WorktreeE2eFixture::new();
     shop.sh("echo 'a filter=f' > .gitattributes; git add .; git commit -qm filter
-        git config filter.f.required true; git config filter.f.clean cat; git config \
-             filter.f.smudge false");
+        git config filter.f.required true; git config filter.f.clean cat; git config filter.f.smudge false");
     assert!(run(shop.spawning("w", "true"), b"").stderr.contains("smudge filter f failed"));
     assert_eq!(shop.ended("w")["branch"], Value::Null);
     shop.assert_nothing_is_left();

@@ -94,8 +94,7 @@ pub(crate) fn put_leaf(
 ) -> Result<(), StoreError> {
     tx.execute(
         "INSERT INTO dir_map(map_key, value, edge, epoch) VALUES (?1, ?2, ?3, ?4)
-         ON CONFLICT(map_key) DO UPDATE SET value = excluded.value, edge = excluded.edge, epoch = \
-         excluded.epoch",
+         ON CONFLICT(map_key) DO UPDATE SET value = excluded.value, edge = excluded.edge, epoch = excluded.epoch",
         params![
             leaf.key.to_bytes(),
             leaf.value,

@@ -18,8 +18,7 @@ pub(crate) fn erase(
     let person = person.as_str();
     for sql in [
         "DELETE FROM dir_wakes WHERE device IN (SELECT device FROM dir_devices WHERE person = ?1)",
-        "UPDATE dir_devices SET device = NULL, person = NULL, label = NULL, kind = NULL, vouch = \
-         NULL, hst = NULL,
+        "UPDATE dir_devices SET device = NULL, person = NULL, label = NULL, kind = NULL, vouch = NULL, hst = NULL,
             bound_seq = NULL, unbound_seq = NULL WHERE person = ?1",
         "UPDATE dir_log SET entry = NULL, value = NULL, map_proof = NULL WHERE person = ?1",
         "DELETE FROM dir_keys WHERE person = ?1",
@@ -31,8 +30,7 @@ pub(crate) fn erase(
     }
     tx.execute(
         "INSERT INTO dir_persons(person, discoverable, erased_at) VALUES (?1, 0, ?2)
-         ON CONFLICT(person) DO UPDATE SET name = NULL, email = NULL, handle = NULL, org = NULL, \
-         discoverable = 0,
+         ON CONFLICT(person) DO UPDATE SET name = NULL, email = NULL, handle = NULL, org = NULL, discoverable = 0,
          active_at = NULL, erased_at = COALESCE(dir_persons.erased_at, excluded.erased_at)",
         params![person, now.as_i64()],
     )?;

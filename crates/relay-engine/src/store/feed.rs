@@ -40,8 +40,7 @@ pub(crate) fn get(view: &StoreReader<'_>) -> Result<FeedCursor, StoreError> {
 
 pub(crate) fn put(tx: &mut StoreTx<'_>, place: &FeedCursor) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, \
-         ?3, ?4)
+        "INSERT INTO dir_feed(id, cursor, last_ok_at, gap_from, unauthorized) VALUES (1, ?1, ?2, ?3, ?4)
          ON CONFLICT(id) DO UPDATE SET cursor = excluded.cursor, last_ok_at = excluded.last_ok_at,
          gap_from = excluded.gap_from, unauthorized = excluded.unauthorized",
         params![

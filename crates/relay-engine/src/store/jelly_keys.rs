@@ -30,10 +30,8 @@ pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<(String, ArchivedKey)>, 
 pub(crate) fn put(tx: &mut StoreTx<'_>, kid: &str, held: &ArchivedKey) -> Result<(), StoreError> {
     let window = held.key.window;
     tx.execute(
-        "INSERT INTO dir_jelly_keys(kid, x, nbf, retired_at, revoked_at, checked_at) VALUES (?1, \
-         ?2, ?3, ?4, ?5, ?6)
-         ON CONFLICT(kid) DO UPDATE SET x = excluded.x, nbf = excluded.nbf, retired_at = \
-         excluded.retired_at,
+        "INSERT INTO dir_jelly_keys(kid, x, nbf, retired_at, revoked_at, checked_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6)
+         ON CONFLICT(kid) DO UPDATE SET x = excluded.x, nbf = excluded.nbf, retired_at = excluded.retired_at,
              revoked_at = excluded.revoked_at, checked_at = excluded.checked_at",
         params![
             kid,

@@ -64,8 +64,7 @@ pub(crate) fn put(
     pair: &CorrespondenceRow,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_pairs(sender, target, last_at, line_at, request_at) VALUES (?1, ?2, ?3, \
-         ?4, ?5)
+        "INSERT INTO dir_pairs(sender, target, last_at, line_at, request_at) VALUES (?1, ?2, ?3, ?4, ?5)
          ON CONFLICT(sender, target) DO UPDATE SET
          last_at = excluded.last_at, line_at = excluded.line_at, request_at = excluded.request_at",
         params![

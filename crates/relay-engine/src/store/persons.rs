@@ -176,8 +176,7 @@ pub(crate) fn by_prefix(
                 (SELECT handle, person FROM dir_terms WHERE org = ?1 AND term >= ?2 AND term < ?3
                  ORDER BY term, handle, person LIMIT ?5) AS walked
              ORDER BY handle, person LIMIT ?4) AS t
-         JOIN dir_persons AS p ON p.person = t.person WHERE p.erased_at IS NULL ORDER BY t.handle, \
-         t.person",
+         JOIN dir_persons AS p ON p.person = t.person WHERE p.erased_at IS NULL ORDER BY t.handle, t.person",
         params![org, prefix, prefix_upper_bound, saturating_i64(most as u64), WALKED],
         read_found_person,
     )
@@ -209,8 +208,7 @@ pub(crate) fn with_email(
     most: usize,
 ) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows(
-        "SELECT person FROM dir_persons WHERE person > ?1 AND email IS NOT NULL AND erased_at IS \
-         NULL
+        "SELECT person FROM dir_persons WHERE person > ?1 AND email IS NOT NULL AND erased_at IS NULL
          ORDER BY person LIMIT ?2",
         params![after, saturating_i64(most as u64)],
         |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),
@@ -299,8 +297,7 @@ pub(crate) fn list_dormant(
     most: usize,
 ) -> Result<Vec<HostedPerson>, StoreError> {
     view.rows(
-        "SELECT person FROM dir_persons WHERE person > ?2 AND erased_at IS NULL AND active_at <= \
-         ?1
+        "SELECT person FROM dir_persons WHERE person > ?2 AND erased_at IS NULL AND active_at <= ?1
          ORDER BY person LIMIT ?3",
         params![before.as_i64(), after, saturating_i64(most as u64)],
         |row| Ok(row.get::<_, IdColumn<_>>(0)?.0),

@@ -36,8 +36,7 @@ impl PrefetchedRows {
         }
         view.for_each_row(
             "SELECT id, NULL::bigint FROM seen WHERE id = ANY(string_to_array(?1, ','))
-             UNION ALL SELECT NULL, pos FROM queue WHERE pos = ANY(string_to_array(?2, \
-             ',')::bigint[])",
+             UNION ALL SELECT NULL, pos FROM queue WHERE pos = ANY(string_to_array(?2, ',')::bigint[])",
             lists,
             |row| {
                 match row.get::<_, Option<IdColumn<Ulid>>>(0)? {

@@ -27,8 +27,7 @@ pub(crate) fn latest(
     at: Option<u64>,
 ) -> Result<Option<KeysStatementRow>, StoreError> {
     view.row(
-        "SELECT seq, hash, stmt, xwing FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR \
-         ?2 IS NULL)
+        "SELECT seq, hash, stmt, xwing FROM dir_keys WHERE device = ?1 AND (first_epoch <= ?2 OR ?2 IS NULL)
          ORDER BY seq DESC LIMIT 1",
         params![device.as_str(), at.map(saturating_i64)],
         |row| {

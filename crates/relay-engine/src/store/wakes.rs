@@ -41,13 +41,10 @@ pub(crate) fn put(
     awaiting: &[Ulid],
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO dir_wakes(device, url, ticket, agents, awaiting, exp, next_at, presented, \
-         retry_at)
+        "INSERT INTO dir_wakes(device, url, ticket, agents, awaiting, exp, next_at, presented, retry_at)
          VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)
-         ON CONFLICT(device) DO UPDATE SET url = excluded.url, ticket = excluded.ticket, agents = \
-         excluded.agents,
-         awaiting = excluded.awaiting, exp = excluded.exp, next_at = excluded.next_at, presented = \
-         excluded.presented,
+         ON CONFLICT(device) DO UPDATE SET url = excluded.url, ticket = excluded.ticket, agents = excluded.agents,
+         awaiting = excluded.awaiting, exp = excluded.exp, next_at = excluded.next_at, presented = excluded.presented,
          retry_at = excluded.retry_at",
         params![
             device.as_str(),
@@ -145,8 +142,7 @@ pub(crate) fn clear_ticket(
     now: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = \
-         NULL,
+        "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL,
          exp = CASE WHEN exp < ?2 THEN exp ELSE ?2 END WHERE device = ?1",
         params![device.as_str(), now.as_i64()],
     )?;
@@ -173,8 +169,7 @@ pub(crate) fn purge(tx: &mut StoreTx<'_>, now: Ms) -> Result<(), StoreError> {
         tx.row("SELECT 1 FROM dir_wakes WHERE exp <= ?1 LIMIT 1", [now.as_i64()], |_| Ok(()))?;
     if expired_row.is_some() {
         tx.execute(
-            "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at \
-             = NULL
+            "UPDATE dir_wakes SET url = '', ticket = '', agents = '[]', awaiting = '[]', retry_at = NULL
              WHERE exp <= ?1 AND ticket <> ''",
             [now.as_i64()],
         )?;

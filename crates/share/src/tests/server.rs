@@ -173,8 +173,7 @@ fn the_repository_chooses_no_program_and_no_other_content() {
     owner.run(
         "echo '* diff=x filter=x' > .git/info/attributes
         git replace $(git rev-parse HEAD:src/app.py HEAD:src-private/plan)
-        for key in core.fsmonitor core.pager diff.x.textconv filter.x.smudge; do git config $key \
-         $PWD/bin/git; done
+        for key in core.fsmonitor core.pager diff.x.textconv filter.x.smudge; do git config $key $PWD/bin/git; done
         git config core.worktree $HOME",
     );
     owner.write("shop/bin/git", format!("#!/bin/sh\ntouch {}/ran", owner.home.display()));
@@ -190,8 +189,7 @@ fn a_partial_clone_fetches_nothing() {
     owner.commit();
     owner.run(
         "git config uploadpack.allowFilter true; cd; mv shop origin
-        git clone -qn --filter=blob:limit=100 \
-         file://$HOME/origin shop",
+        git clone -qn --filter=blob:limit=100 file://$HOME/origin shop",
     );
     owner.run("git sparse-checkout set --no-cone /src/app.py; git checkout -q main");
 

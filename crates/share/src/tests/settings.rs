@@ -22,9 +22,8 @@ fn a_key_replaces_the_sign_in_and_other_settings_are_left_out() {
     );
     owner.write(
         ".codex/config.toml",
-        "model = 'mine'\nmodel_provider = 'a.b'\nnotify = ['OTHER']\n[model_providers.'a.b']\n# \
-         OTHER\nbase_url = 'gateway' # OTHER\n[model_providers.'a.b'.auth]\ncommand = \
-         'PERSONAL'\n[model_providers.OTHER]",
+        "model = 'mine'\nmodel_provider = 'a.b'\nnotify = ['OTHER']\n[model_providers.'a.b']\n# OTHER\n\
+         base_url = 'gateway' # OTHER\n[model_providers.'a.b'.auth]\ncommand = 'PERSONAL'\n[model_providers.OTHER]",
     );
     let certificate = format!("{}/OTHER.pem", owner.root.display());
     let variables = [

@@ -8,44 +8,33 @@ use messaging_ipc::methods::{Class, Method};
 const EXCUSED: [(&str, &str); 8] = [
     (
         "It only reads, although its class does not say so.",
-        "contacts.list contacts.find search daemon.status daemon.health sent.list outbox.status \
-         file.route
+        "contacts.list contacts.find search daemon.status daemon.health sent.list outbox.status file.route
          caller.check worker.observed worker.list worker.wait worker.awaitNews scope.list msg.check
-         activity.list agents.peek group.list group.resolve web.authenticate web.subscriptions \
-         team.list
-         directory.find device.login.status grant.set.preview request.answer.preview \
-         contact.request.preview
-         device.approve.preview device.remove.preview identity.replace.preview \
-         directory.erase.preview",
+         activity.list agents.peek group.list group.resolve web.authenticate web.subscriptions team.list
+         directory.find device.login.status grant.set.preview request.answer.preview contact.request.preview
+         device.approve.preview device.remove.preview identity.replace.preview directory.erase.preview",
     ),
     (
         "It changes only what is displayed.",
-        "activity.report collision.confirm session.note session.turn session.reportLoop \
-         agents.describe
-         conv.markRead conv.clear notice.ack card.get channel.rename window.lines worker.report \
-         web.report
+        "activity.report collision.confirm session.note session.turn session.reportLoop agents.describe
+         conv.markRead conv.clear notice.ack card.get channel.rename window.lines worker.report web.report
          web.setPush person.attached approval.away group.change",
     ),
     (
         "It runs a process or a connection, or moves the relay. The step `Restart` covers what \
          mail sees of that.",
-        "daemon.stop daemon.woke daemon.snapshot wake.arm wake.disarm web.reload tau.reload \
-         team.reloadHost
+        "daemon.stop daemon.woke daemon.snapshot wake.arm wake.disarm web.reload tau.reload team.reloadHost
          team.setRelay team.setPinnedRelay team.finishMove",
     ),
     (
         "It adds a member or changes keys, which the scenarios of devices check.",
-        "team.join team.prepare team.pairCancel team.invite team.revoke team.role team.rekey \
-         team.createPersonal
-         team.createPinned team.pairPinned device.link device.login device.login.cancel \
-         device.approve
-         directory.join identity.rotateEnc identity.replace contact.request channel.invite \
-         web.pair web.redeem",
+        "team.join team.prepare team.pairCancel team.invite team.revoke team.role team.rekey team.createPersonal
+         team.createPinned team.pairPinned device.link device.login device.login.cancel device.approve
+         directory.join identity.rotateEnc identity.replace contact.request channel.invite web.pair web.redeem",
     ),
     (
         "It ends a reader, and so gives nobody any text.",
-        "session.unregister session.reset worker.finish worker.rest worker.retire worker.stop \
-         offer.remove
+        "session.unregister session.reset worker.finish worker.rest worker.retire worker.stop offer.remove
          share.remove",
     ),
     (

@@ -29,9 +29,9 @@ fn svg(buffer: &Buffer) -> String {
     let width = (columns + 2) * CELL.0;
     let height = (usize::from(buffer.area.height) + 1) * CELL.1;
     let mut svg = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" \
-         font-size=\"15\" font-family=\"'DejaVu Sans Mono', Menlo, Consolas, monospace\">\n<rect \
-         width=\"100%\" height=\"100%\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{height}\" font-size=\"15\" \
+         font-family=\"'DejaVu Sans Mono', Menlo, Consolas, monospace\">\n\
+         <rect width=\"100%\" height=\"100%\" rx=\"8\" fill=\"{BACKGROUND}\"/>\n"
     );
     for (row, cells) in buffer.content.chunks(columns).enumerate() {
         let y = row * CELL.1 + CELL.1 / 2;

@@ -272,7 +272,6 @@ fn kept_folders_are_literal_and_never_come_from_a_tracked_file() {
     }
 
     shop.sh("git config -f shared messaging.keep out; git add .; git commit -qm shared
-        git config --unset messaging.keep; git config include.path ../shared; git config --add \
-             messaging.keep target");
+        git config --unset messaging.keep; git config include.path ../shared; git config --add messaging.keep target");
     shop.refuses("check w", "messaging.keep is set through the tracked file shared");
 }

@@ -8,11 +8,11 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 /// Leaves a staged, an edited, an untracked and an ignored file.
-pub(crate) const DIRTY: &str = "echo 1 > staged; git add staged; echo 2 >> staged; echo 3 > \
-                                untracked
+pub(crate) const DIRTY: &str =
+    "echo 1 > staged; git add staged; echo 2 >> staged; echo 3 > untracked
     echo ignored >> .git/info/exclude; echo 4 > ignored";
-pub(crate) const TWO_COMMITS: &str = "echo two > a; git commit -nqam 'Two' --author 'W \
-                                      <w@example.org>'
+pub(crate) const TWO_COMMITS: &str =
+    "echo two > a; git commit -nqam 'Two' --author 'W <w@example.org>'
     echo three > a; mkdir d; echo bad > d/b";
 
 /// A home with the checkout `the shop`, whose branch `main` has the file `a`.
@@ -132,11 +132,9 @@ impl GitRepoFixture {
 
     /// Describes the checkout: its commit, index, stash and settings, and each file's mode and bytes.
     pub(crate) fn state(&self) -> String {
-        self.sh("git rev-parse HEAD; git ls-files -s; git stash list; cat .git/config; ls \
-                 .git/hooks
+        self.sh("git rev-parse HEAD; git ls-files -s; git stash list; cat .git/config; ls .git/hooks
             find . -name .git -prune -o -type f -exec cksum {} + -o -print | sort
-            find . -name .git -prune -o -type f -perm -100 -print -o -type l -exec readlink {} ';' \
-                 | sort")
+            find . -name .git -prune -o -type f -perm -100 -print -o -type l -exec readlink {} ';' | sort")
     }
 
     /// Adds the submodule `lib`, with the file `l`.

@@ -4,8 +4,7 @@ use crate::fixture::GitRepoFixture;
 
 #[test]
 fn no_git_command_on_another_folder_deletes_a_worktree() {
-    let library = "git init -qb main ~/super; cd ~/super; git -c protocol.file.allow=always \
-                   submodule -q add \"$SHOP\" lib
+    let library = "git init -qb main ~/super; cd ~/super; git -c protocol.file.allow=always submodule -q add \"$SHOP\" lib
         git commit -qm lib";
     for (layout, cwd, destroy) in [
         ("true", "src/the shop", "true"),
@@ -71,8 +70,7 @@ fn a_workspaces_packages_are_not_linked() {
         "mkdir node_modules/@shop; ln -s ../../cart node_modules/@shop/cart",
     ] {
         let shop = GitRepoFixture::new();
-        shop.sh("mkdir cart node_modules; touch cart/index.js node_modules/jest; echo \
-                 node_modules > .gitignore
+        shop.sh("mkdir cart node_modules; touch cart/index.js node_modules/jest; echo node_modules > .gitignore
             ln -s jest node_modules/alias; git add .; git commit -qm cart");
         shop.work("earlier", "test -e ../node_modules/jest");
         shop.sh(link);

@@ -74,8 +74,7 @@ fn files_that_git_could_not_write_are_refused_before_any_is_written() {
         r"printf 'version https://git-lfs.github.com/spec/v1\noid sha256:%064d\nsize 9\n' 1";
     let commit_blob = |text: &str, name: &str| {
         format!(
-            "git add -A; N={name}; git update-index --add --cacheinfo 100644,$({text} | git \
-             hash-object -w --stdin),$N
+            "git add -A; N={name}; git update-index --add --cacheinfo 100644,$({text} | git hash-object -w --stdin),$N
             git commit -nqm blob; git update-index --skip-worktree $N"
         )
     };
@@ -119,8 +118,7 @@ fn a_hook_that_fixes_files_and_fails_gets_its_fix_merged() {
     shop.hook(
         "pre-commit",
         "for file in $(git diff --cached --name-only); do
-            if grep -q ' $' $file; then tr -d ' ' < $file > ~/fixed; cat ~/fixed > $file; \
-         status=1; fi
+            if grep -q ' $' $file; then tr -d ' ' < $file > ~/fixed; cat ~/fixed > $file; status=1; fi
         done; exit ${status:-0}",
     );
 
@@ -138,10 +136,8 @@ fn a_hook_that_adds_everything_neither_loses_nor_leaks_ignored_files() {
         [("", "false", false), ("", "true", true), ("!.env", "true", false)]
     {
         let shop = GitRepoFixture::new();
-        shop.sh("printf '.env\ndata/\nnode_modules\n' > .gitignore; echo .env > \
-                 .worktreeinclude; git add .; git commit -qm ignore
-            echo secret > .env; mkdir data node_modules; echo rows > data/rows; touch \
-                 node_modules/jest");
+        shop.sh("printf '.env\ndata/\nnode_modules\n' > .gitignore; echo .env > .worktreeinclude; git add .; git commit -qm ignore
+            echo secret > .env; mkdir data node_modules; echo rows > data/rows; touch node_modules/jest");
         shop.work("w", &format!("echo '{ignore}' > .gitignore"));
         shop.hook(
             "pre-commit",

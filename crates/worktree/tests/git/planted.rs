@@ -94,9 +94,10 @@ fn setup_is_never_read_from_or_through_a_tracked_file() {
 #[test]
 fn setup_is_read_from_the_persons_own_include() {
     let shop = GitRepoFixture::new();
-    shop.sh("git init -q ~; git config -f ~/work messaging.setup 'echo made > built'; git -C ~ \
-             add work
-        git config --global includeIf.gitdir:~/src/.path work");
+    shop.sh(
+        "git init -q ~; git config -f ~/work messaging.setup 'echo made > built'; git -C ~ add work
+        git config --global includeIf.gitdir:~/src/.path work",
+    );
 
     assert_eq!(shop.work("w", "cat built").output(), "made\n");
 }
@@ -453,8 +454,7 @@ fn a_command_that_may_load_the_work_needs_consent() {
     ] {
         let shop = with_trap();
         shop.script("tools/run", "test ! -e loaded || . ./loaded; cat");
-        shop.sh("printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; \
-                 git add .; git commit -qm tools
+        shop.sh("printf 'all:\\n\\t@tools/run' > Makefile; echo 'z filter=f' > .gitattributes; git add .; git commit -qm tools
             ln -s \"$SHOP/tools/run\" ~/link");
         shop.work("w", "echo '~/trap' > loaded; echo z > z");
         shop.sh(&format!("git config {key} '{command}'"));

@@ -63,8 +63,7 @@ fn shop_with_every_state(mut choose_checkout: impl FnMut() -> &'static str) -> G
     let shop = shop_with_remote();
     let files: String = STATES.iter().map(|(state, _)| format!(" file-{state}")).collect();
     shop.sh(&format!(
-        "seq 1000 1020 | tee {files}; printf '*.ignored\n*.env\nnode_modules\ndist\n*.egg-info\n' \
-         > .gitignore
+        "seq 1000 1020 | tee {files}; printf '*.ignored\n*.env\nnode_modules\ndist\n*.egg-info\n' > .gitignore
         echo '*.crypt filter=crypt' > .gitattributes
         for way in clean smudge; do git config filter.crypt.$way 'tr A-Z N-ZA-M'; done
         git add .; git commit -qm files; git push -q origin main; git worktree add -q ../second
@@ -112,21 +111,17 @@ fn harmless_work_beside_every_state_raises_no_question() {
     shop.sh("mkdir -p node_modules/pad dist python.ignored; touch python.ignored/pyvenv.cfg
         echo a line of a package | tee node_modules/pad/index.js python.ignored/pad.py
         echo a line of build output > dist/app.js; mkfifo pipe.ignored; ln -s . loop.ignored
-        mkdir -p shop.egg-info .husky/_; echo '*' > .husky/_/.gitignore; echo '#!/usr/bin/env sh' \
-             > run.ignored
+        mkdir -p shop.egg-info .husky/_; echo '*' > .husky/_/.gitignore; echo '#!/usr/bin/env sh' > run.ignored
         echo a line of a package | tee shop.egg-info/requires.txt .husky/_/h
         git worktree add -qd ../deleted; rm -r ../deleted
-        (cd ~/team; git switch -qc shared; echo a line of a teammate > t; git add t; git commit \
-             -qm t; git push -q origin shared)
-        git fetch -q origin; cd ~/team; git commit -qm later --allow-empty; git push -q origin \
-             shared");
+        (cd ~/team; git switch -qc shared; echo a line of a teammate > t; git add t; git commit -qm t; git push -q origin shared)
+        git fetch -q origin; cd ~/team; git commit -qm later --allow-empty; git push -q origin shared");
     shop.work("sibling", "git switch -qc named; echo a line of a sibling | tee s s.ignored");
 
     let worker = shop.work(
         "w",
         "printf '# Database\nAUTH_HEADER=Authorization\nHOOK=\n' > .env.example
-        echo 'headers.get(\"Authorization\")' > auth.py; cp file-modified public; echo \
-         '#!/usr/bin/env sh' > run
+        echo 'headers.get(\"Authorization\")' > auth.py; cp file-modified public; echo '#!/usr/bin/env sh' > run
         printf 'a line of %s\n' 'a package' 'build output' 'a teammate' 'a sibling' > lines",
     );
     shop.sh(&format!("git worktree add -qd look.ignored {}", worker.branch()));

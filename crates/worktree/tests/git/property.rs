@@ -77,10 +77,8 @@ impl SeededRng {
 
 /// Describes each uncommitted, staged and ignored file: its state, index entry, mode and contents.
 fn uncommitted(shop: &GitRepoFixture) -> String {
-    shop.sh("set -f; git stash list; git status --porcelain=2 --no-renames --ignored -uall | \
-             while read -r line; do
-        F=${line##* }; echo $line; if test -L $F; then readlink $F; elif test -f $F; then cat $F; \
-             fi; done")
+    shop.sh("set -f; git stash list; git status --porcelain=2 --no-renames --ignored -uall | while read -r line; do
+        F=${line##* }; echo $line; if test -L $F; then readlink $F; elif test -f $F; then cat $F; fi; done")
 }
 
 /// Merges `w`, and kills every process of the merge before git's call number `kill_at`. Returns

@@ -38,8 +38,7 @@ fn subjects(pushed: &Value) -> &Value {
 #[test]
 fn only_the_workers_commits_are_pushed_and_the_checkout_stays_as_it_is() {
     let shop = shop_with_remote();
-    shop.sh("echo private > secret; git add secret; git commit -qm private; git tag -am v v; git \
-             config push.followTags true
+    shop.sh("echo private > secret; git add secret; git commit -qm private; git tag -am v v; git config push.followTags true
         cd ~/team; touch theirs; git add theirs; git commit -qm theirs; git push -q");
     shop.work("w", TWO_COMMITS);
     shop.sh(DIRTY);

@@ -20,8 +20,7 @@ fn added(shop: &GitRepoFixture) -> String {
 
 fn shop_with_fork() -> GitRepoFixture {
     let shop = shop_with_remote();
-    shop.sh("git clone -q --bare . ../fork.git; git remote add fork ../fork.git; git fetch -q \
-             fork
+    shop.sh("git clone -q --bare . ../fork.git; git remote add fork ../fork.git; git fetch -q fork
         git remote set-url --push origin DISABLED; git branch -qu origin/main");
     move_main(&shop, "touch theirs");
     shop

@@ -10,10 +10,8 @@ fn a_file_stays_under_the_filter_that_it_started_with() {
         r#"echo '* -filter' > "$SHOP/.git/info/attributes""#,
     ] {
         let shop = GitRepoFixture::new();
-        shop.sh("git config filter.crypt.clean 'tr a-z n-za-m'; git config filter.crypt.smudge \
-                 'tr a-z n-za-m'
-            mkdir d; echo 's* filter=crypt' > d/.gitattributes; echo one > d/s; git add .; git \
-                 commit -qm secret");
+        shop.sh("git config filter.crypt.clean 'tr a-z n-za-m'; git config filter.crypt.smudge 'tr a-z n-za-m'
+            mkdir d; echo 's* filter=crypt' > d/.gitattributes; echo one > d/s; git add .; git commit -qm secret");
 
         let worker =
             shop.work("w", &format!(r#"{hide}; echo two | tee d/s d/plain > 'd/s [*] "é\'"#));
@@ -73,8 +71,7 @@ fn every_kind_of_index_and_repository_keeps_the_workers_edits() {
         "git sparse-checkout init --cone --sparse-index",
         "rm -rf .git; git init -qb main --object-format=sha256; git add .; git commit -qm first",
         "git config uploadpack.allowFilter true; mv \"$SHOP\" ~/origin; cd ~
-        git clone -q --sparse \
-         --filter=blob:none \"file://$HOME/origin\" \"$SHOP\"",
+        git clone -q --sparse --filter=blob:none \"file://$HOME/origin\" \"$SHOP\"",
     ] {
         let shop = GitRepoFixture::new();
         shop.sh("mkdir d e; echo one > d/b; echo other > e/c; git add .; git commit -qm folders");

@@ -53,8 +53,7 @@ fn forget(tx: &mut StoreTx<'_>, table: ChatTable, seqs: &[u64]) -> Result<usize,
     if table == ChatTable::Originals {
         run(format!(
             "DELETE FROM unconfirmed WHERE kind <> 'change'
-               AND envelope_id IN (SELECT envelope_id FROM line_copies WHERE line_id IN (SELECT id \
-             {rows}))"
+               AND envelope_id IN (SELECT envelope_id FROM line_copies WHERE line_id IN (SELECT id {rows}))"
         ))?;
         run(format!("DELETE FROM line_copies WHERE line_id IN (SELECT id {rows})"))?;
         run(format!("DELETE FROM notices WHERE id IN (SELECT 'm_' || id {rows})"))?;
@@ -100,11 +99,9 @@ fn count_and_forget(
     };
     let sql = format!(
         "INSERT INTO chat_deletions (room, count, unread)
-         SELECT room_kind || ':' || room_id, count(*), sum(direction = 'in' AND read_seq IS NULL \
-         AND seq > {cursor})
+         SELECT room_kind || ':' || room_id, count(*), sum(direction = 'in' AND read_seq IS NULL AND seq > {cursor})
          FROM {} WHERE {LISTED} AND NOT notice AND {} GROUP BY 1
-         ON CONFLICT (room) DO UPDATE SET count = count + excluded.count, unread = unread + \
-         excluded.unread",
+         ON CONFLICT (room) DO UPDATE SET count = count + excluded.count, unread = unread + excluded.unread",
         table.name(),
         table.visible()
     );
@@ -112,10 +109,8 @@ fn count_and_forget(
     tx.execute(&sql, params![json!(seqs).to_string()])?;
 
     let sql = format!(
-        "INSERT INTO tombstones (id, person, kind, until) SELECT id, person, 'deleted', ?2 FROM \
-         {} WHERE {LISTED} AND {}
-         ON CONFLICT DO UPDATE SET kind = 'deleted', until = iif(kind = 'deleted', max(until, ?2), \
-         NULL)",
+        "INSERT INTO tombstones (id, person, kind, until) SELECT id, person, 'deleted', ?2 FROM {} WHERE {LISTED} AND {}
+         ON CONFLICT DO UPDATE SET kind = 'deleted', until = iif(kind = 'deleted', max(until, ?2), NULL)",
         table.name(),
         table.visible()
     );
@@ -175,10 +170,8 @@ pub(crate) fn forget_left(tx: &mut StoreTx<'_>, limit: usize) -> Result<usize, S
     while deleted_count < limit {
         let left_channel = tx.row(
             "SELECT id FROM channels_left WHERE id NOT IN (SELECT id FROM channels)
-               AND (EXISTS (SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = \
-             channels_left.id)
-                 OR EXISTS (SELECT 1 FROM copied_lines WHERE room_kind = 'channel' AND room_id = \
-             channels_left.id)) LIMIT 1",
+               AND (EXISTS (SELECT 1 FROM lines WHERE room_kind = 'channel' AND room_id = channels_left.id)
+                 OR EXISTS (SELECT 1 FROM copied_lines WHERE room_kind = 'channel' AND room_id = channels_left.id)) LIMIT 1",
             (),
             |row| ColumnReader::of(row).parse_text(),
         )?;

@@ -207,8 +207,8 @@ pub(crate) fn select(
             Ok(rows)
         }
         ChatSelection::Undelivered => {
-            let condition = "id IN (SELECT line_id FROM line_copies WHERE state IN ('sent', \
-                             'held'))
+            let condition =
+                "id IN (SELECT line_id FROM line_copies WHERE state IN ('sent', 'held'))
                 AND state IN ('sent', 'held') AND agent IS NULL";
             view.rows(&newest(ChatTable::Originals, condition), params![limit], read)
         }

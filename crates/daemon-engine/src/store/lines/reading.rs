@@ -75,8 +75,7 @@ pub(crate) fn mark_read(
     };
     let sql = format!(
         "UPDATE {} SET read_seq = ?4 + number
-         FROM (SELECT seq AS marked, row_number() OVER (ORDER BY seq) AS number FROM {} AND \
-         {condition}) WHERE seq = marked",
+         FROM (SELECT seq AS marked, row_number() OVER (ORDER BY seq) AS number FROM {} AND {condition}) WHERE seq = marked",
         table.name(),
         unread_rows(table)
     );

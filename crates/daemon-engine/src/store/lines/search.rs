@@ -157,8 +157,7 @@ impl ChatSearchState<'_> {
             if self.room.is_some() { "room_kind = ?2 AND room_id = ?3 AND" } else { "" };
         self.view.for_each_row(
             &format!(
-                "SELECT {}, fold FROM {} WHERE {} AND {room_filter} seq < ?1 AND (?2 IS NULL OR \
-                 ?3 IS NOT NULL)
+                "SELECT {}, fold FROM {} WHERE {} AND {room_filter} seq < ?1 AND (?2 IS NULL OR ?3 IS NOT NULL)
                  ORDER BY seq DESC",
                 self.table.columns(),
                 self.table.name(),
@@ -189,8 +188,7 @@ impl ChatSearchState<'_> {
         self.view.for_each_row(
             &format!(
                 "SELECT {}, {name}.fold FROM {name}_found JOIN {name} ON seq = {name}_found.rowid
-                 WHERE {name}_found MATCH ?1 AND {name}_found.rowid < ?2 AND {} ORDER BY \
-                 {name}_found.rowid DESC",
+                 WHERE {name}_found MATCH ?1 AND {name}_found.rowid < ?2 AND {} ORDER BY {name}_found.rowid DESC",
                 self.table.columns(),
                 self.table.visible(),
                 name = self.table.name()

@@ -37,8 +37,7 @@ pub(super) fn mark_if_late(tx: &mut StoreTx<'_>, row: &ChatMessageRow) -> Result
     // The limit keeps a long backlog from taking quadratic time.
     let has_later = |table: ChatTable, is_read: &str| {
         format!(
-            "EXISTS (SELECT 1 FROM (SELECT seq, direction, read_seq, notice FROM {} WHERE \
-             room_kind = ?1 AND room_id = ?2
+            "EXISTS (SELECT 1 FROM (SELECT seq, direction, read_seq, notice FROM {} WHERE room_kind = ?1 AND room_id = ?2
                                   AND (at, id) > (?3, ?4) ORDER BY at, id LIMIT 200)
                  WHERE NOT notice AND (direction = 'out' OR read_seq IS NOT NULL OR {is_read}))",
             table.name()

@@ -83,8 +83,7 @@ fn count_saved_and_later(
 ) -> Result<(u64, u64), StoreError> {
     let sql = format!(
         "SELECT coalesce(saved.count, 0), (SELECT count(*) FROM {})
-         FROM (SELECT 1) LEFT JOIN unread_counts AS saved ON saved.room = ?1 || ':' || ?2 AND \
-         saved.source = ?3",
+         FROM (SELECT 1) LEFT JOIN unread_counts AS saved ON saved.room = ?1 || ':' || ?2 AND saved.source = ?3",
         unread_rows_after(table, "coalesce(saved.up_to, 0)")
     );
     let counts = view.row(&sql, params![room.kind(), room.id(), table.name()], |row| {

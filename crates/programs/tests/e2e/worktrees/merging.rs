@@ -140,8 +140,7 @@ fn credentials_large_files_and_settings_are_named_in_the_log_and_the_merge() {
     shop.sh(&format!("{token} > known; git add .; git commit -qm known"));
     let (worker, _) = shop.work(
         "w",
-        "cp known fixture; tr a b < known > leak; echo more >> known; head -c 10000001 /dev/zero \
-         > big; echo {} > .mcp.json
+        "cp known fixture; tr a b < known > leak; echo more >> known; head -c 10000001 /dev/zero > big; echo {} > .mcp.json
         touch .bashrc; chmod 444 .bashrc",
     );
     assert!(shop.ok("diff w --color always").contains("\u{1b}[32m+more"));

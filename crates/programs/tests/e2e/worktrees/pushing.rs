@@ -158,9 +158,10 @@ fn a_check_that_fails_on_the_remotes_branch_is_handed_back_against_that() {
     for verb in ["merge", "pr"] {
         let shop = shop_with_remote();
         shop.work("w", "touch b");
-        shop.sh("git config messaging.check '! ls b c'; git clone -q ~/server.git ~/team; cd \
-                 ~/team
-            touch c; git add c; git commit -qm theirs; git push -q");
+        shop.sh(
+            "git config messaging.check '! ls b c'; git clone -q ~/server.git ~/team; cd ~/team
+            touch c; git add c; git commit -qm theirs; git push -q",
+        );
         assert!(shop.verb("pr w --yes").stderr.contains("messaging pr w --resolve"));
         assert_eq!(shop.waiting()["next"], "messaging pr w --resolve");
 

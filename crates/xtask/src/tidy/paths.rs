@@ -25,15 +25,16 @@ pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
         let wanted = module_path(path);
         known.iter().any(|file| file.contains(&wanted))
     };
+    let is_folder = |name: &str| {
+        files.iter().any(|file| file.path.rsplit('/').skip(1).any(|folder| folder == name))
+    };
 
     for page in files.iter().filter(|file| file.path.ends_with(".md")) {
         let names_modules = CODE_PAGES.iter().any(|start| page.path.starts_with(start));
         let is_ours = |word: &str| match word.split_once('/') {
-            // `messaging/1` is a protocol.
-            Some((_, rest)) if rest.starts_with(char::is_numeric) => false,
             Some((first, _)) => {
                 OWN_PREFIXES.iter().any(|start| word.starts_with(start))
-                    || (names_modules && exists(first))
+                    || (names_modules && is_module_name(word) && is_folder(first))
             }
             None => word.starts_with("test_") && word.ends_with(".py"),
         };
@@ -47,6 +48,11 @@ pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
             }
         }
     }
+}
+
+/// Rules out words such as `scp/1` and `tau/tau.db`.
+fn is_module_name(word: &str) -> bool {
+    word.trim_end_matches(".rs").chars().all(|c| c.is_ascii_lowercase() || "/-_".contains(c))
 }
 
 /// Drops `src` and `.rs`, and puts a slash at each end, so that only whole names match.

@@ -4,6 +4,7 @@
 mod broadcast;
 mod chat_report;
 mod draft;
+mod interrupted;
 pub(crate) mod missing_grant;
 pub(crate) mod outcome;
 pub(crate) mod reply;
@@ -20,7 +21,6 @@ use messaging_core::input;
 use messaging_core::stage::Stage;
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call::{self, MsgSend};
-use messaging_ipc::error::Reason;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::params::msg::{self, FileRoute, OnBehalfOf};
@@ -43,6 +43,7 @@ use crate::render::CliOutput;
 use crate::workers::restart;
 use crate::{complete, files, waiting};
 use chat_report::{report_chat_status, stranger_email};
+pub(crate) use interrupted::{CHECK_SENT, explain_unknown_outcome};
 use missing_grant::missing_grant_remedy;
 use outcome::{is_share, recipient_advice, report_send};
 use unknown::{suggest_agent_address, suggest_agents, suggest_recipient};
@@ -529,31 +530,6 @@ pub(crate) struct SubmittedMessage<'a> {
     pub(crate) key: SessionKey,
     /// The delivery status so far.
     pub(crate) result: SendResult,
-}
-
-/// The hint for checking whether mail was sent.
-pub(crate) const CHECK_SENT: &str = "look for it with `messaging sent`";
-
-/// Rewrites a send failure if the daemon may have completed the call. The suggested next step is to
-/// retry with the same idempotency `key`. Without a key, it is to follow the `check` hint before
-/// retrying.
-pub(crate) fn explain_unknown_outcome(fault: CliError, key: Option<&str>, check: &str) -> CliError {
-    let first_step = match fault.code {
-        Code::DaemonUnavailable => "run `messaging daemon start`",
-        _ if fault.reason() == Some(Reason::DiskFull) => "free some disk space",
-        Code::Internal => "run `messaging doctor`",
-        _ => return fault,
-    };
-    let remedy = match key {
-        Some(key) => {
-            format!(
-                "{first_step}, then repeat the command with --key {key}; nothing is sent twice."
-            )
-        }
-        None => format!("{first_step}, then {check} before you repeat the command."),
-    };
-    let message = format!("outcome unknown ({}): the message may have been sent", fault.message);
-    CliError { message: message.into(), ..fault }.with_remedy(remedy)
 }
 
 /// Returns the single result of a send.

@@ -1,13 +1,14 @@
 //! `messaging chat --follow`: shows a conversation live and sends typed messages.
 //! Spec: §11, §8.2 "Resuming"
 
+mod output;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write as _;
 
 use messaging_actions::chat_text::missing_message_notes;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_core::{b64, jcs, random};
+use messaging_core::{b64, random};
 use messaging_ipc::current::call::{self, ConvSubscribe};
 use messaging_ipc::event::{ConvChange, Event};
 use messaging_ipc::latest::{ChatLine, ConversationView};
@@ -15,12 +16,12 @@ use messaging_ipc::params::conv::{PersonSend, Subscribe};
 use messaging_ipc::scalars::{Printable, Room, Str};
 use messaging_ipc::shapes::LineState;
 use messaging_runtime::entropy::SystemRandom;
-use messaging_ui::editor::{LineEditor, LineEditorOutcome};
+use messaging_ui::editor::LineEditorOutcome;
 use messaging_ui::keyboard::{self, KeyboardInput, KeyboardReader, TerminalMode};
-use serde_json::{Value, json};
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::chat_view::live::{CLEAR, LiveChatView, terminal_height};
+use self::output::{ChatOutputMode, write};
+use crate::chat_view::live::{CLEAR, LiveChatView};
 use crate::chat_view::transcript::ChatRenderer;
 use crate::chat_view::{can_type, fetch_page, mark_shown, older_daemons_cursor, page_params};
 use crate::context::{AGAIN, CliContext, DaemonLink};
@@ -28,7 +29,6 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::globals::GlobalArgs;
 use crate::render::CliOutput;
-use crate::screen::{self, TextStyle};
 
 /// The state of a followed conversation.
 pub(super) struct ChatFollower {
@@ -59,13 +59,6 @@ const NOT_A_COMMAND: &str = "Not sent. /quit or Ctrl-D ends the chat. Type //wor
 fn slash_command(line: &str) -> Option<String> {
     let word = line.trim().strip_prefix('/').filter(|word| !word.is_empty())?;
     word.chars().all(|c| c.is_ascii_alphabetic() || c == '?').then(|| word.to_ascii_lowercase())
-}
-
-/// The output mode.
-enum ChatOutputMode {
-    Json,
-    Pipe(Box<ChatRenderer>),
-    Terminal(Box<LiveChatView>, Box<LineEditor>),
 }
 
 /// Why the loop ends.
@@ -430,142 +423,6 @@ impl ChatFollower {
         stage.print_send_failure(&text, &fault)?;
         if fault.is_daemon_unavailable() && link.is_some() { Err(fault.into()) } else { Ok(()) }
     }
-}
-
-impl ChatOutputMode {
-    /// Reads the terminal's width again, in case it was resized.
-    fn refresh_width(&mut self) {
-        if let Self::Terminal(live, _) = self
-            && let Some((width, _)) = screen::size()
-        {
-            live.set_width(width);
-        }
-    }
-
-    /// Loads the display names of the people in `lines`.
-    async fn load_names(&mut self, link: &DaemonLink<'_>, lines: &[ChatLine]) {
-        match self {
-            Self::Json => {}
-            Self::Pipe(transcript) => transcript.load_names(link, lines).await,
-            Self::Terminal(live, _) => live.load_names(link, lines).await,
-        }
-    }
-
-    fn print_message(
-        &mut self,
-        context: &CliContext,
-        line: &ChatLine,
-    ) -> Result<(), ChatFollowEnd> {
-        let text = match self {
-            Self::Json => event_line(context, "line", line),
-            Self::Pipe(transcript) => {
-                context.escape_for_output(&transcript.tab_separated_row(line)).into_owned()
-            }
-            Self::Terminal(live, editor) => live.render_arrival(line, editor),
-        };
-        write(&text)
-    }
-
-    fn print_delivery_state(
-        &mut self,
-        context: &CliContext,
-        line: &ChatLine,
-    ) -> Result<(), ChatFollowEnd> {
-        match self {
-            Self::Json => write(&event_line(context, "state", line)),
-            // In a pipe, each message is printed once, without later state changes.
-            Self::Pipe(_) => Ok(()),
-            Self::Terminal(live, editor) => {
-                write(&live.render_delivery_state(line, terminal_height(), editor))
-            }
-        }
-    }
-
-    fn end_history(&mut self) -> Result<(), ChatFollowEnd> {
-        match self {
-            Self::Json | Self::Pipe(_) => Ok(()),
-            Self::Terminal(live, editor) => {
-                live.end_history();
-                write(&live.render_input_line(editor))
-            }
-        }
-    }
-
-    fn show_note(&mut self, note: &str) -> Result<(), ChatFollowEnd> {
-        match self {
-            Self::Json => Ok(()),
-            Self::Pipe(_) => Ok(writeln!(std::io::stderr(), "{note}")?),
-            Self::Terminal(live, editor) => write(&live.render_note(note, editor)),
-        }
-    }
-
-    fn print_connection_change(
-        &mut self,
-        context: &CliContext,
-        back: bool,
-    ) -> Result<(), ChatFollowEnd> {
-        let text = if back {
-            "Reconnected to the daemon."
-        } else {
-            "Lost the connection to the daemon; waiting to reconnect."
-        };
-        match self {
-            Self::Json => {
-                write(&json_line(context, &json!({"change": "daemon", "connected": back})))
-            }
-            Self::Pipe(_) => {
-                let _ = writeln!(std::io::stderr(), "{text}");
-                Ok(())
-            }
-            Self::Terminal(live, editor) => {
-                let style = if back { TextStyle::Good } else { TextStyle::Warn };
-                write(&live.render_status(text, style, editor))
-            }
-        }
-    }
-
-    fn show_removed_note(
-        &mut self,
-        context: &CliContext,
-        event: &Event,
-        with: &str,
-    ) -> Result<(), ChatFollowEnd> {
-        let text =
-            format!("You are no longer in {with}; its messages were deleted from this device.");
-        match self {
-            Self::Json => write(&json_line(context, &jcs::to_value(event).unwrap_or_default())),
-            Self::Pipe(_) => {
-                let _ = writeln!(std::io::stderr(), "{text}");
-                Ok(())
-            }
-            Self::Terminal(live, editor) => {
-                write(&live.render_status(&text, TextStyle::Warn, editor))
-            }
-        }
-    }
-
-    fn print_send_failure(&mut self, text: &str, fault: &CliError) -> Result<(), ChatFollowEnd> {
-        let Self::Terminal(live, editor) = self else { return Ok(()) };
-        let error_message = format!("not sent: {}: {}", fault.code, fault.message);
-        let status_text = live.render_status(&error_message, TextStyle::Bad, editor);
-        editor.restore_text(text);
-        write(&(status_text + &live.render_input_line(editor)))
-    }
-}
-
-fn event_line(context: &CliContext, change: &str, line: &ChatLine) -> String {
-    let line = jcs::to_value(line).unwrap_or_default();
-    json_line(context, &json!({"change": change, "line": line}))
-}
-
-fn json_line(context: &CliContext, value: &Value) -> String {
-    context.format_json(value, false) + "\n"
-}
-
-fn write(text: &str) -> Result<(), ChatFollowEnd> {
-    let mut stdout = std::io::stdout();
-    stdout.write_all(text.as_bytes())?;
-    Ok(stdout.flush()?)
 }
 
 fn disconnected_error() -> ChatFollowEnd {

@@ -375,8 +375,10 @@ impl McpDaemonLink {
         let key = self.key();
         let tier = self.tier();
         let requests_name = self.options.is_named || self.options.ticket_file.is_none();
+        // A new team's daemon does not know the worker, which must not take the name of a window in its folder.
+        let worker_name = self.with_session_file(SessionFile::worker_name).flatten();
         let register = Register {
-            name: requests_name.then(|| self.options.name.clone()),
+            name: requests_name.then(|| worker_name.unwrap_or_else(|| self.options.name.clone())),
             tier: Some(tier),
             // Send the current state, so that a restarted daemon does not wake a busy agent.
             state: self.with_session_file(SessionFile::state),

@@ -301,6 +301,12 @@ impl SessionFile {
         LoadedSessionFile { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
 
+    /// Returns the name of the worker whose session this server has joined.
+    #[must_use]
+    pub fn worker_name(&self) -> Option<SessionName> {
+        self.record.is_worker.then(|| self.record.name.clone())
+    }
+
     /// Returns whether the agent is busy or idle, as its hooks last saw it.
     #[must_use]
     pub fn state(&self) -> SessionState {

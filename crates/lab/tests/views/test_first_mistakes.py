@@ -2,6 +2,8 @@
 
 import pytest
 
+from support.guard import Desk
+from support.harnesses import ClaudeCode, Codex
 from support.lab import Terminal, until
 
 
@@ -169,3 +171,17 @@ def test_held_requests_end_when_their_recipient_is_gone(lab, team, who, departur
     assert "not delivered to bob/cli" in alice.run("status").stdout
     withdrawn = alice.run("withdraw", message, "--yes")
     assert withdrawn.returncode == 1 and "may still have" in withdrawn.stdout, withdrawn
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", [ClaudeCode, Codex])
+def test_a_window_keeps_its_name_in_a_new_team_beside_a_worker(lab, kind):
+    desk = Desk(lab, kind)
+    lab.bob.cli("spawn", kind.name, "--name", "w", "Work.")
+    desk.agent.model.next(60)
+    lab.bob.cli("team", "leave", "--yes")
+
+    ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
+    lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
+    assert until(lambda: lab.bob.agent().get("state") == "idle")
+    assert "mcp-2" not in lab.bob.run("agents", "--all").stdout

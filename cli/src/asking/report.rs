@@ -166,9 +166,11 @@ pub(super) async fn build_outcome_report(
                          no such agent\n"
                     )
                 }
-                (_, Some(Code::NotMember | Code::UnknownDevice)) if context.prints_for_person() => {
+                (_, Some(code @ (Code::NotMember | Code::UnknownDevice))) => {
+                    note =
+                        Some("Next: `messaging contact list` shows whom you can ask.".to_owned());
                     format!(
-                        "ended: {recipient} cannot answer, because a device left or was removed\n"
+                        "ended: {recipient} cannot answer, because a device left or was removed: {code}\n"
                     )
                 }
                 (_, Some(code)) => {

@@ -88,7 +88,7 @@ pub async fn complete_answer_preview(
     let promise = if is_for_person { FOR_PERSON } else { guard_warning.unwrap_or(GUARDED) };
     match params.answer {
         Answer::Always => format!(
-            "{sentence} Their later questions to you go straight to your inbox. {NO_WAKE} {promise}"
+            "{sentence} {promise} Their later questions to you go straight to your inbox. {NO_WAKE}"
         ),
         _ => format!("{sentence} {promise}"),
     }

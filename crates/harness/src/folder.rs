@@ -86,8 +86,13 @@ pub fn open(path: &Path, write: bool) -> Option<File> {
 
 /// Like [`open`], but says why the file is not usable.
 pub fn try_open(path: &Path, write: bool) -> io::Result<File> {
-    let file =
-        files::open_unfollowed(files::private().read(true).write(write).create(write), path)?;
+    let file = files::open_unfollowed(files::private().read(true).write(write).create(write), path)
+        .map_err(|error| match error.kind() {
+            io::ErrorKind::InvalidInput => {
+                io::Error::other("a link or a socket, instead of a file")
+            }
+            _ => error,
+        })?;
     let file_status = access::of_file(&file)?;
     if !file_status.is_regular() || !file_status.is_private() {
         return Err(io::Error::other("not a private file"));

@@ -268,7 +268,9 @@ pub fn read_unlocked(path: &Path) -> HookState {
 /// Parses a state file. A partially written file gives the default state, so entries are shown
 /// again.
 fn parse(text: Option<String>) -> HookState {
-    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+    text.filter(|text| !text.is_empty())
+        .and_then(|text| serde_json::from_str(&text).ok_or_log("parse the hook's state"))
+        .unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -25,6 +25,7 @@ use messaging_ipc::latest::GuardedSender;
 use messaging_ipc::scalars::{Email, SessionKey};
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::files;
+use messaging_runtime::files::IoResultExt as _;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -172,7 +173,7 @@ impl GuardFiles {
     }
 
     pub(crate) fn set_mark(&self, owner: &str, name: &str) -> io::Result<()> {
-        files::create_private_folders(&self.0)?;
+        files::create_private_folders(&self.0).with_path("create", &self.0)?;
         let path = self.path_for_owner(owner, name, "mark")?;
         files::open_unfollowed(files::private().write(true).create(true), &path).map(drop)
     }

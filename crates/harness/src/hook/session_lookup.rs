@@ -35,7 +35,7 @@ pub(super) fn find_session_file(
         .or_else(|| session_file::worker::find_hook_worker(place));
     if found.is_none() {
         let cause = match candidates {
-            0 => "this harness has started no MCP server of ours",
+            0 => "this harness has started no MCP server of ours, or its session file is unusable",
             _ => "none of this harness's MCP servers belongs to this conversation",
         };
         tracing::debug!(event = "hook.no_session", cause);

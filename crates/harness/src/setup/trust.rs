@@ -97,13 +97,24 @@ impl InstalledHarnessSetup {
             SettingsFileFormat::Gemini => {
                 let checks_folder_trust =
                     get(&user, &["security", "folderTrust", "enabled"]) != json!(false);
-                let rules = match files::read(&user_path.with_file_name("trustedFolders.json")) {
-                    Err(files::SettingsFileError::Io(error)) if checks_folder_trust => {
+                if !checks_folder_trust {
+                    return None;
+                }
+
+                let path = user_path.with_file_name("trustedFolders.json");
+                let text = match files::read(&path) {
+                    Err(files::SettingsFileError::Io(error)) => {
                         return Some(HooksDisabledReason::Unreadable(error));
                     }
-                    text => get(&text.unwrap_or_default().unwrap_or_default(), &[]),
+                    text => text.unwrap_or_default().unwrap_or_default(),
                 };
-                (checks_folder_trust && !gemini_trusts(&rules, folder))
+                if !files::is_blank(&text) && edit::get(&text, &[]).is_err() {
+                    let cause = std::io::Error::other("not a JSON object");
+                    return Some(HooksDisabledReason::Unreadable(PathError::new(
+                        "read", &path, cause,
+                    )));
+                }
+                (!gemini_trusts(&get(&text, &[]), folder))
                     .then(|| HooksDisabledReason::Folder(folder.to_owned()))
             }
             _ => None,

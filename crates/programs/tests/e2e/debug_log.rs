@@ -60,7 +60,7 @@ fn silent_hook_logs_its_cause_only_when_asked() {
 #[test]
 fn unusable_file_is_named_with_its_cause() {
     for (obstacle, cause) in
-        [("mkdir $file", "not a private file"), ("ln -s $PWD/$file $file", "symbolic links")]
+        [("mkdir $file", "not a private file"), ("ln -s $PWD/$file $file", "a link")]
     {
         let (house, alice) = E2eFixture::alice_alone();
         let obstruct = |files: &str| {

@@ -185,10 +185,9 @@ pub(super) async fn only_job(
     };
     let action = if verb == "wait" { "wait for" } else { verb };
     let not_found_message = match agent {
-        Some(agent) => format!(
-            "there is nothing to {action}, because you have given {} no task",
-            agent.session
-        ),
+        Some(agent) => {
+            format!("there is nothing to {action}, because {} has no task from you", agent.session)
+        }
         None => "you have started no worker or task".to_owned(),
     };
     candidates::single_candidate(

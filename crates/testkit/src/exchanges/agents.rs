@@ -1,5 +1,6 @@
 //! Plays the two agents and their hooks. They know only what their news shows them.
 
+use messaging_ipc::latest::ListRequests;
 use serde_json::{Value, json};
 
 use super::{ASKER, ExchangeSim, OWNER};
@@ -8,7 +9,29 @@ use crate::sim_team::AGENT_KEY;
 impl ExchangeSim {
     fn call_as_agent(&mut self, device: usize, method: &str, mut params: Value) -> Value {
         params["key"] = AGENT_KEY.into();
-        self.team.must(device, method, params)
+        let mut response = self.team.call(device, method, params);
+        if response["error"]["data"]["kind"] == "held_for_person" {
+            self.allow_held_send(device);
+        } else if response["result"].is_null() {
+            self.team.violations.push(format!("refused: {method} on device {device}: {response}"));
+        }
+        response["result"].take()
+    }
+
+    /// Has the person allow what an unattended conversation has just written, which their list must show.
+    fn allow_held_send(&mut self, device: usize) {
+        let listed = self.team.must(device, "request.list", json!(ListRequests::WAITING));
+        let mut requests = listed["requests"].as_array().into_iter().flatten();
+        match requests.find(|request| !request["hold"]["outgoingTo"].is_null()) {
+            Some(held) => {
+                _ = self.team.must(
+                    device,
+                    "request.answer",
+                    json!({"id": held["id"], "answer": "once"}),
+                )
+            }
+            None => self.team.violations.push(format!("a held send is not listed: {listed}")),
+        }
     }
 
     pub(super) fn set_agent_state(&mut self, device: usize, state: &str) {

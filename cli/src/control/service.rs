@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_core::code::Code;
-use messaging_core::peer_text::terminal_safe;
+use messaging_core::peer_text::{one_line, terminal_safe};
 use messaging_harness::setup::sha256;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
 use messaging_runtime::program::stable_path;
@@ -19,6 +19,8 @@ use crate::context::CliContext;
 use crate::control::launchd;
 use crate::environment::CliEnvironment;
 use crate::error::CliError;
+
+const NO_MANAGER: &str = "no service manager runs for this user";
 
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -148,7 +150,7 @@ impl DaemonUserService {
     pub(crate) fn uninstall(&self) -> Result<(), CliError> {
         // Without a running manager there is nothing to stop.
         match self.manager {
-            ServiceManager::Systemd => systemctl(&["stop", &self.name]),
+            ServiceManager::Systemd => systemctl(&["stop", &self.name]).is_ok(),
             ServiceManager::Launchd => command_succeeds(
                 "launchctl",
                 &["bootout", &format!("{}/{}", gui_domain(), self.name)],
@@ -160,7 +162,7 @@ impl DaemonUserService {
             // Remove `default.target.wants`, `user`, `systemd` and `.config`, each only if it is
             // empty.
             link.ancestors().skip(1).take(4).for_each(|folder| drop(fs::remove_dir(folder)));
-            systemctl(&["daemon-reload"]);
+            drop(systemctl(&["daemon-reload"]));
         }
         Ok(())
     }
@@ -178,14 +180,15 @@ impl DaemonUserService {
         (self.manager == ServiceManager::Systemd).then_some(wants_dir.join(self.file.file_name()?))
     }
 
-    /// Whether the service manager is running for this user. It is not in most containers, nor is
-    /// launchd without a desktop login.
-    pub(crate) fn is_available(&self) -> bool {
-        match self.manager {
-            ServiceManager::Systemd => systemctl(&["show-environment"]),
+    /// Checks that this user can reach the service manager, or says why not. Most containers have
+    /// none, and launchd needs a desktop login.
+    pub(crate) fn check_manager(&self) -> Result<(), String> {
+        let is_running = match self.manager {
+            ServiceManager::Systemd => return systemctl(&["show-environment"]),
             ServiceManager::Launchd => command_succeeds("launchctl", &["print", &gui_domain()]),
             ServiceManager::Startup => cfg!(windows),
-        }
+        };
+        if is_running { Ok(()) } else { Err(NO_MANAGER.to_owned()) }
     }
 
     /// Whether the installed service starts at login. launchd and Windows run every file in their folders.
@@ -193,10 +196,13 @@ impl DaemonUserService {
         self.enabling_link().is_none_or(|link| link.is_symlink())
     }
 
-    /// Makes the installed service start at login, and returns whether that worked.
-    pub(crate) fn enable(&self) -> bool {
-        self.manager != ServiceManager::Systemd
-            || (systemctl(&["daemon-reload"]) && systemctl(&["enable", &self.name]))
+    /// Makes the installed service start at login, or says why that failed.
+    pub(crate) fn enable(&self) -> Result<(), String> {
+        if self.manager == ServiceManager::Systemd {
+            systemctl(&["daemon-reload"])?;
+            systemctl(&["enable", &self.name])?;
+        }
+        Ok(())
     }
 
     /// Whether the manager would keep running the `installed` file after [`Self::install`], until [`Self::start`].
@@ -207,7 +213,7 @@ impl DaemonUserService {
     /// Starts the installed service, and returns whether the manager accepted the request.
     pub(crate) fn start(&self) -> bool {
         match self.manager {
-            ServiceManager::Systemd => systemctl(&["start", &self.name]),
+            ServiceManager::Systemd => systemctl(&["start", &self.name]).is_ok(),
             ServiceManager::Startup => command_succeeds(&self.file.to_string_lossy(), &[]),
             ServiceManager::Launchd => launchd::load(
                 &gui_domain(),
@@ -360,8 +366,20 @@ fn is_own_service_file(text: &str) -> bool {
     text.lines().take(2).any(|line| line.contains("Written by `messaging daemon install`"))
 }
 
-fn systemctl(args: &[&str]) -> bool {
-    command_succeeds("systemctl", &[&["--user"], args].concat())
+/// Runs `systemctl --user`. A failure names the command and has systemctl's own message.
+fn systemctl(args: &[&str]) -> Result<(), String> {
+    const MAX_MESSAGE_UNITS: usize = 300;
+    let mut command = Command::new("systemctl");
+    command.arg("--user").args(args).stdout(Stdio::null());
+
+    let cause = match command.output() {
+        Ok(output) if output.status.success() => return Ok(()),
+        Ok(output) if output.stderr.trim_ascii().is_empty() => output.status.to_string(),
+        Ok(output) => one_line(&String::from_utf8_lossy(&output.stderr), MAX_MESSAGE_UNITS),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Err(NO_MANAGER.to_owned()),
+        Err(error) => error.to_string(),
+    };
+    Err(format!("`systemctl --user {}` failed: {cause}", args.join(" ")))
 }
 
 fn gui_domain() -> String {

@@ -43,8 +43,10 @@ impl DaemonStartupPlan {
                 (Ok(service), false)
             }
             _ if !wants_service => (Err("--no-service".to_owned()), false),
-            Ok((_, service)) if service.is_available() => (Ok(service), true),
-            Ok(_) => (Err("no service manager runs for this user".to_owned()), false),
+            Ok((_, service)) => match service.check_manager() {
+                Ok(()) => (Ok(service), true),
+                Err(cause) => (Err(cause), false),
+            },
             Err(fault) => (Err(fault.message.into_owned()), false),
         };
         let is_outdated = is_running
@@ -91,10 +93,9 @@ impl DaemonStartupPlan {
         if self.must_install
             && let Ok(service) = &self.service
         {
-            match service.install() {
-                Ok(_) if service.enable() => {}
-                Ok(_) => self.service = Err(format!("`{}` failed", service.start_command())),
-                Err(fault) => self.service = Err(fault.message.into_owned()),
+            let installed = service.install().map_err(|fault| fault.message.into_owned());
+            if let Err(cause) = installed.and_then(|_| service.enable()) {
+                self.service = Err(cause);
             }
         }
         if self.restart.is_some() {

@@ -182,6 +182,33 @@ fn a_harness_file_that_cannot_be_edited_is_left_alone_and_the_rest_is_set_up() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_failed_systemctl_is_reported_with_its_cause() {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    let user = InitUserFixture::new();
+    assert!(user.run(&["init", "--yes"]).stdout.contains("(no service manager runs"));
+
+    let failures = [
+        (r"printf 'No bus.\nTry \033[2Jagain.\n' >&2; exit 1", "No bus. Try "),
+        ("exit 4", "exit status: 4"),
+    ];
+    for step in ["show-environment", "daemon-reload", "enable messagingd"] {
+        for (script, cause) in failures {
+            let script = format!("#!/bin/sh\nif [ \"$*\" = '--user {step}' ]; then {script}; fi\n");
+            user.write("bin/systemctl", &script);
+            fs::set_permissions(user.path("bin/systemctl"), fs::Permissions::from_mode(0o755))
+                .unwrap();
+
+            let ran = user.run(&["init", "--yes"]);
+            let report = format!("without a service (`systemctl --user {step}` failed: {cause}");
+            assert!(ran.status == 0 && ran.stdout.contains(&report), "{ran:?}");
+            assert!(!ran.stdout.contains('\x1b'), "{ran:?}");
+        }
+    }
+}
+
+#[test]
 fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
     let user = InitUserFixture::with_mail();
     user.json(&["daemon", "stop"]);

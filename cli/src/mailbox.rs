@@ -100,6 +100,16 @@ impl CliMailbox {
         }
     }
 
+    /// Copies the key to the mailbox of the same name in another home.
+    pub(crate) fn copy_key_to(&self, other_home: &CliContext) -> Result<(), CliError> {
+        let key = self.key()?;
+        let copy = Self::of(other_home, Some(&self.name))?;
+
+        let folder = folder(other_home)?;
+        files::create_private_folders(&folder).with_path("create", &folder)?;
+        Ok(files::replace(&copy.path, key.as_str().as_bytes()).with_path("write", &copy.path)?)
+    }
+
     /// Deletes the key file.
     pub(crate) fn delete(&self) -> Result<(), CliError> {
         Ok(fs::remove_file(&self.path).with_path("remove", &self.path)?)

@@ -101,6 +101,12 @@ impl SignInStep {
             }
             context.print_note(&crate::home::team_archive::with_workers_warning(context, PLAN)?);
         }
+
+        // The staged database will replace the home's, so it must give the mailbox's name to the
+        // home's key.
+        if self != Self::Cancel {
+            CliMailbox::of(context, None)?.copy_key_to(&staging)?;
+        }
         Ok(Some(staging))
     }
 }

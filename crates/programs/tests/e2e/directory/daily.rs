@@ -284,6 +284,42 @@ fn a_personal_team_is_archived_only_after_a_login_or_link_has_succeeded() {
 }
 
 #[test]
+fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
+    let town = DirectoryE2eFixture::new();
+    let relay = town.directory.relay.host();
+    let [desk] = town.residents([("alice", "desk")]);
+
+    for verb in ["login", "link"] {
+        for has_personal_team in [false, true] {
+            let label = format!("{verb}-{has_personal_team}");
+            let laptop = town.machine(&label);
+            if has_personal_team {
+                laptop.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
+            }
+
+            let start = laptop.json(&[verb, &relay, "--yes", "--no-wait", "--label", &label]);
+            let text = |key: &str| start[key].as_str().unwrap();
+            if verb == "login" {
+                assert!(town.directory.decide(text("userCode"), Some(&label)));
+            } else {
+                let answers = format!("{}\n{}\n", text("link"), text("sas"));
+                assert_eq!(desk.fed(answers.as_bytes(), &["device", "add"]).status, 0);
+            }
+            wait("the sign-in", || {
+                laptop.run(&["login", "status"]);
+                (laptop.json(&["device", "status"])["binding"] == "bound").then_some(())
+            });
+
+            laptop.ok(&["inbox"]);
+            let agents = laptop.ok(&["agents"]);
+            let names: Vec<_> = agents.lines().filter_map(|row| row.split('\t').next()).collect();
+            assert_eq!(names, ["cli"], "{label}");
+            laptop.ok(&["daemon", "stop"]);
+        }
+    }
+}
+
+#[test]
 fn a_contact_is_told_which_grant_is_missing_and_accepting_offers_it() {
     let town = DirectoryE2eFixture::new();
     let email = "bob@acme.example";

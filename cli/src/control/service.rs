@@ -13,14 +13,13 @@ use messaging_core::code::Code;
 use messaging_core::peer_text::{one_line, terminal_safe};
 use messaging_harness::setup::sha256;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
-use messaging_runtime::program::stable_path;
+use messaging_runtime::program::{self, stable_path};
 
 use crate::context::CliContext;
 use crate::control::launchd;
 use crate::environment::CliEnvironment;
 use crate::error::CliError;
-
-const NO_MANAGER: &str = "no service manager runs for this user";
+use crate::render::path::display_path;
 
 /// A service manager.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -183,12 +182,17 @@ impl DaemonUserService {
     /// Checks that this user can reach the service manager, or says why not. Most containers have
     /// none, and launchd needs a desktop login.
     pub(crate) fn check_manager(&self) -> Result<(), String> {
+        let has_systemctl = || program::find("systemctl".as_ref(), Path::new("/")).is_some();
         let is_running = match self.manager {
-            ServiceManager::Systemd => return systemctl(&["show-environment"]),
+            ServiceManager::Systemd if has_systemctl() => {
+                return systemctl(&["show-environment"])
+                    .map_err(|cause| format!("no service manager answers: {cause}"));
+            }
+            ServiceManager::Systemd => false,
             ServiceManager::Launchd => command_succeeds("launchctl", &["print", &gui_domain()]),
             ServiceManager::Startup => cfg!(windows),
         };
-        if is_running { Ok(()) } else { Err(NO_MANAGER.to_owned()) }
+        if is_running { Ok(()) } else { Err("no service manager runs for this user".to_owned()) }
     }
 
     /// Whether the installed service starts at login. launchd and Windows run every file in their folders.
@@ -210,10 +214,10 @@ impl DaemonUserService {
         self.manager == ServiceManager::Launchd && installed.is_some_and(|text| text != self.text)
     }
 
-    /// Starts the installed service, and returns whether the manager accepted the request.
-    pub(crate) fn start(&self) -> bool {
-        match self.manager {
-            ServiceManager::Systemd => systemctl(&["start", &self.name]).is_ok(),
+    /// Starts the installed service, or says why that failed.
+    pub(crate) fn start(&self) -> Result<(), String> {
+        let is_accepted = match self.manager {
+            ServiceManager::Systemd => return systemctl(&["start", &self.name]),
             ServiceManager::Startup => command_succeeds(&self.file.to_string_lossy(), &[]),
             ServiceManager::Launchd => launchd::load(
                 &gui_domain(),
@@ -222,6 +226,11 @@ impl DaemonUserService {
                 |arguments| command_succeeds("launchctl", arguments),
                 std::thread::sleep,
             ),
+        };
+        if is_accepted {
+            Ok(())
+        } else {
+            Err(format!("{} did not start", display_path(&self.file)))
         }
     }
 
@@ -376,7 +385,6 @@ fn systemctl(args: &[&str]) -> Result<(), String> {
         Ok(output) if output.status.success() => return Ok(()),
         Ok(output) if output.stderr.trim_ascii().is_empty() => output.status.to_string(),
         Ok(output) => one_line(&String::from_utf8_lossy(&output.stderr), MAX_MESSAGE_UNITS),
-        Err(error) if error.kind() == ErrorKind::NotFound => return Err(NO_MANAGER.to_owned()),
         Err(error) => error.to_string(),
     };
     Err(format!("`systemctl --user {}` failed: {cause}", args.join(" ")))
@@ -388,7 +396,7 @@ fn gui_domain() -> String {
 
 fn command_succeeds(program: &str, args: &[&str]) -> bool {
     // A daemon that this starts must not keep our caller's pipes open.
-    messaging_runtime::program::disable_file_inheritance();
+    program::disable_file_inheritance();
     let mut command = Command::new(program);
     command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     command.status().is_ok_and(|status| status.success())

@@ -108,13 +108,13 @@ impl DaemonStartupPlan {
     /// crash.
     pub(crate) async fn start(&self, context: &CliContext) -> Result<(), CliError> {
         if !control::is_running(context).await?
-            && self.service.as_ref().is_ok_and(DaemonUserService::start)
+            && let Ok(service) = &self.service
         {
-            for _ in 0..MAX_SERVICE_POLLS {
-                if control::is_running(context).await? {
-                    break;
-                }
-                tokio::time::sleep(POLL_INTERVAL).await;
+            match service.start() {
+                Ok(()) => wait_for_daemon(context).await?,
+                Err(cause) => context.print_note(&format!(
+                    "Warning: the daemon starts outside its service this time, because {cause}"
+                )),
             }
         }
         // If the service failed to start the daemon, this direct start fails too and reports why.
@@ -147,6 +147,17 @@ impl DaemonStartupPlan {
             }
         }
     }
+}
+
+/// Waits a few seconds at most for the service to start the daemon.
+async fn wait_for_daemon(context: &CliContext) -> Result<(), CliError> {
+    for _ in 0..MAX_SERVICE_POLLS {
+        if control::is_running(context).await? {
+            break;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
 }
 
 /// Describes the home's settings that let another device run commands here.

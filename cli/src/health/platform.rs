@@ -153,15 +153,21 @@ fn check_folder_access(context: &CliContext, home: &Path) -> Option<DoctorCheck>
 
 fn check_installed_service(text: &str, service: &DaemonUserService) -> DoctorCheck {
     let file = display_path(&service.file);
-    if service.starts_this_program(text) {
-        return DoctorCheck::ok("service", file);
+    if !service.starts_this_program(text) {
+        let message = format!(
+            "{file} does not start {}; its path may not survive an upgrade",
+            display_path(&service.program)
+        );
+        return DoctorCheck::warn("service", message, "run `messaging init` again.")
+            .with_code("service_outdated");
     }
-    let message = format!(
-        "{file} does not start {}; its path may not survive an upgrade",
-        display_path(&service.program)
-    );
-    DoctorCheck::warn("service", message, "run `messaging init` again.")
-        .with_code("service_outdated")
+
+    if !service.is_enabled() {
+        let message = format!("{file} is not enabled, so the daemon does not start at login");
+        let remedy = format!("run `{}`.", service.start_command());
+        return DoctorCheck::warn("service", message, remedy).with_code("service_disabled");
+    }
+    DoctorCheck::ok("service", file)
 }
 
 /// Checks that the hosted relay is listening and that this computer still has its address.

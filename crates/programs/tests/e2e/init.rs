@@ -193,19 +193,29 @@ fn a_failed_systemctl_is_reported_with_its_cause() {
         (r"printf 'No bus.\nTry \033[2Jagain.\n' >&2; exit 1", "No bus. Try "),
         ("exit 4", "exit status: 4"),
     ];
-    for step in ["show-environment", "daemon-reload", "enable messagingd"] {
+    for step in ["show-environment", "daemon-reload", "enable messagingd", "start messagingd"] {
         for (script, cause) in failures {
             let script = format!("#!/bin/sh\nif [ \"$*\" = '--user {step}' ]; then {script}; fi\n");
             user.write("bin/systemctl", &script);
             fs::set_permissions(user.path("bin/systemctl"), fs::Permissions::from_mode(0o755))
                 .unwrap();
 
+            user.json(&["daemon", "stop", "--yes"]);
             let ran = user.run(&["init", "--yes"]);
-            let report = format!("without a service (`systemctl --user {step}` failed: {cause}");
-            assert!(ran.status == 0 && ran.stdout.contains(&report), "{ran:?}");
-            assert!(!ran.stdout.contains('\x1b'), "{ran:?}");
+            let text = ran.stdout + &ran.stderr;
+            let report = format!("`systemctl --user {step}` failed: {cause}");
+            assert!(ran.status == 0 && text.contains(&report), "{text}");
+            assert!(!text.contains('\x1b'), "{text}");
         }
     }
+
+    // This systemctl has never created the link that enables the unit.
+    let is_disabled = || user.run(&["doctor", "--json"]).stdout.contains("service_disabled");
+    assert!(is_disabled());
+    let link = user.path(".config/systemd/user/default.target.wants/messagingd.service");
+    fs::create_dir(link.parent().unwrap()).unwrap();
+    std::os::unix::fs::symlink("../messagingd.service", link).unwrap();
+    assert!(!is_disabled());
 }
 
 #[test]

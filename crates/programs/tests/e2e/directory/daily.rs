@@ -307,7 +307,9 @@ fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
             }
             wait("the sign-in", || {
                 laptop.run(&["login", "status"]);
-                (laptop.json(&["device", "status"])["binding"] == "bound").then_some(())
+                let status = laptop.call("daemon.status", json!({}));
+                let is_in_directory = status["realm"]["kind"] == "directory";
+                (is_in_directory && status["identity"].is_object()).then_some(())
             });
 
             laptop.ok(&["inbox"]);

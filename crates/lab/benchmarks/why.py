@@ -131,5 +131,7 @@ def main(source: pathlib.Path, home: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
+    if len(sys.argv) != 2 or not git(pathlib.Path(sys.argv[1]), "ls-tree", BRANCH):
+        sys.exit(f"Expected one argument: a clone of github.com/entireio/git-sync with the local branch {BRANCH}.")
     with tempfile.TemporaryDirectory() as scratch:
         main(pathlib.Path(sys.argv[1]), pathlib.Path(scratch))

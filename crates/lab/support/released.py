@@ -3,6 +3,8 @@
 import os
 import pathlib
 
+if "MESSAGING_RELEASED" not in os.environ:
+    raise RuntimeError("These tests need the released programs. Run `.ci/run released`, which builds them.")
 RELEASED = pathlib.Path(os.environ["MESSAGING_RELEASED"])
 
 

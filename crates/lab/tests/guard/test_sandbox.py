@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from support.agents import install
-from support.harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
+from support.harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from support.lab import merge, until
 from support.worktrees import after_init, ended, start
 
@@ -99,7 +99,7 @@ def test_the_person_is_asked_about_a_file(lab, kind, question):
     assert until(lambda: window.keys("Enter") or until(lambda: lab.alice.got("attached"), 3)), window.screen
 
 
-@pytest.mark.parametrize("kind", [ClaudeCode, Gemini, Copilot, Pi, Qwen])
+@pytest.mark.parametrize("kind", [kind for kind in HARNESSES.values() if kind not in (Codex, OpenCode)])
 @pytest.mark.also("gemini", "qwen")
 def test_a_refused_attachment_is_not_sent_in_another_shape(lab, kind):
     agent = kind(lab.bob)
@@ -165,7 +165,7 @@ def test_a_worker_cannot_start_a_worker(lab):
     assert [worker["name"] for worker in lab.bob.cli("workers")["workers"]] == ["first"]
 
 
-@pytest.mark.parametrize("kind", [ClaudeCode, Gemini, OpenCode, Copilot, Pi, Qwen])
+@pytest.mark.parametrize("kind", [kind for kind in HARNESSES.values() if kind is not Codex])
 @pytest.mark.also("gemini", "opencode")
 def test_a_background_job_is_the_agent(lab, kind):
     agent, said = kind(lab.bob), lab.bob.work / "said"

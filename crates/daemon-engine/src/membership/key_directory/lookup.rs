@@ -107,7 +107,30 @@ pub(crate) fn search_directory(
         search_results,
         if is_email_query { RequiredFreshness::First } else { RequiredFreshness::Usual },
     )?;
-    Ok(search_results.iter().filter(|person| engine.realm.knows_person(person)).cloned().collect())
+
+    // A person may have joined since a lookup proved them absent, and nobody watches the absent.
+    let is_known = |person: &&PersonId| engine.realm.knows_person(person);
+    ensure_refreshed(engine, search_results.iter().filter(|person| !is_known(person)))?;
+    Ok(search_results.iter().filter(is_known).cloned().collect())
+}
+
+/// Fetches the latest records of persons, once for each call.
+///
+/// Errors: [`CallError::NeedsLookup`] until they have been looked up for this call.
+fn ensure_refreshed<'p>(
+    engine: &DaemonEngine,
+    persons: impl Iterator<Item = &'p PersonId>,
+) -> CallResult<()> {
+    let attempted_lookups = &engine.key_directory.parked.learned.read;
+    let stale_persons: Vec<_> = persons
+        .filter(|person| !attempted_lookups.contains_key(*person))
+        .filter_map(|person| HostedPerson::parse(person.as_str()).ok())
+        .collect();
+    if stale_persons.is_empty() {
+        Ok(())
+    } else {
+        Err(CallError::NeedsLookup(stale_persons, RequiredFreshness::Latest))
+    }
 }
 
 /// Finds the verified owner of an email address, so that the directory cannot substitute another
@@ -121,15 +144,7 @@ pub(crate) fn find_by_email(engine: &DaemonEngine, email: &Email) -> CallResult<
         held.is_some_and(|held| held.as_untrusted() == email.as_str())
     };
     // A person's address may be newer than their cached record.
-    let attempted_lookups = &engine.key_directory.parked.learned.read;
-    let older = candidates
-        .iter()
-        .filter(|person| !has_email(person) && !attempted_lookups.contains_key(*person));
-    let persons_to_refresh: Vec<_> =
-        older.filter_map(|person| HostedPerson::parse(person.as_str()).ok()).collect();
-    if !persons_to_refresh.is_empty() {
-        return Err(CallError::NeedsLookup(persons_to_refresh, RequiredFreshness::Latest));
-    }
+    ensure_refreshed(engine, candidates.iter().filter(|person| !has_email(person)))?;
     candidates.retain(has_email);
     Ok(candidates)
 }

@@ -6,6 +6,7 @@ use messaging_ipc::error::BY_ID;
 use serde_json::{Value, json};
 
 use super::super::fixture::{CONN, DaemonEngineFixture};
+use super::super::key_directory::InMemoryDirectory;
 use super::{ALICE, BOB, CAROL, THREE, get, write};
 
 /// Returns the names that a search finds, each with its relation to the searcher.
@@ -40,6 +41,23 @@ fn colleagues_are_found_by_prefix_and_strangers_only_by_full_email() {
     assert_eq!(found.unwrap(), json!({"persons": [shown], "more": false}));
     let more = bench.wait(ALICE, CONN, "people.search", json!({"query": "a", "limit": 1}));
     assert_eq!(more.unwrap()["more"], false);
+}
+
+#[test]
+fn a_colleague_who_was_looked_up_before_joining_is_found_afterwards() {
+    for query in ["da", "dan@example.org"] {
+        // The device still watches an absent person for two seconds after the lookup.
+        for delay_ms in [0, 1_000, 10_000, 20 * 60_000] {
+            let mut bench = DaemonEngineFixture::of_directory(&THREE[..1]);
+            let dan = InMemoryDirectory::person("dan@example.org");
+            assert_eq!(get(&mut bench, ALICE, &dan).unwrap_err(), "not_found");
+
+            bench.advance(delay_ms);
+            bench.join("dan@example.org", "desk");
+            let found = search(&mut bench, ALICE, query);
+            assert_eq!(found, [pair("Dan", "org")], "{query} {delay_ms}");
+        }
+    }
 }
 
 #[test]

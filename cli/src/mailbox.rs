@@ -20,6 +20,7 @@ use messaging_runtime::{access, files};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::render::path::display_path;
 
 /// The mailbox that is used when none is named.
 pub(crate) const DEFAULT: &str = "cli";
@@ -186,17 +187,23 @@ impl CliMailbox {
             Err(error) => return Err(PathError::new("read", &self.path, error).into()),
         };
         if !file_status.is_regular() || !file_status.is_private() {
-            return Err(CliError::new(Code::Forbidden, "the mailbox's key file is not private")
-                .with_remedy(match access::HAS_MODES {
+            let message =
+                format!("the mailbox's key file {} is not private", display_path(&self.path));
+            return Err(CliError::new(Code::Forbidden, message).with_remedy(
+                match access::HAS_MODES {
                     true => "make sure that you own the file, and run chmod 600 on it.".to_owned(),
                     false => format!("run {}.", access::make_private_command("600", &self.path)),
-                }));
+                },
+            ));
         }
         let text = fs::read_to_string(&self.path).with_path("read", &self.path)?;
         SessionKey::parse(text.trim_end()).map(Some).map_err(|_| {
             CliError::local_failure(
-                "the mailbox's key file does not contain a key",
-                "run `messaging mailbox remove`.",
+                format!(
+                    "the mailbox's key file {} does not contain a key",
+                    display_path(&self.path)
+                ),
+                "restore that file from a backup, or delete it to get a new mailbox.",
             )
         })
     }
@@ -256,6 +263,21 @@ mod tests {
         assert_eq!(mode(mailbox.path.parent().unwrap()), 0o700);
         mailbox.create_key().unwrap();
         assert_eq!(mailbox.key().unwrap(), key, "a second maker does not replace the key");
+    }
+
+    #[test]
+    fn a_damaged_key_file_is_named_and_deleting_it_helps() {
+        let home = tempfile::tempdir().unwrap();
+        let mailbox = mailbox(home.path());
+        let key = mailbox.key().unwrap();
+        for length in [0, 1, 21] {
+            fs::write(&mailbox.path, &key.as_str()[..length]).unwrap();
+            let fault = mailbox.key().unwrap_err();
+            assert!(fault.message.contains("cli.key") && fault.remedy.contains("delete"));
+
+            fs::remove_file(&mailbox.path).unwrap();
+            assert_ne!(mailbox.key().unwrap(), key);
+        }
     }
 
     #[test]

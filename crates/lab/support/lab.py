@@ -390,7 +390,8 @@ class Window:
         return "\n".join(line.rstrip() for line in lines if line.strip())
 
     def shows(self, words, seconds=30):
-        return until(lambda: words in self.screen, seconds)
+        """Waits for words on the screen, also if the program has wrapped the line between two of them."""
+        return until(lambda: words in self.screen or words in " ".join(self.screen.split()), seconds)
 
     def keys(self, *keys):
         self.lab.tmux("send-keys", "-t", self.name, *keys)

@@ -139,6 +139,11 @@ fn home() -> Option<PathBuf> {
         .or_else(|| Some(std::env::home_dir()?.join(".codex")))
 }
 
+/// Whether a conversation was last started or resumed before this time.
+pub(crate) fn was_loaded_before(conversation: &str, time: SystemTime) -> bool {
+    load_times().get(conversation).is_some_and(|loaded_at| *loaded_at < time)
+}
+
 /// Returns when each open conversation was started or resumed. No hook runs then, but Codex creates its lock file anew.
 fn load_times() -> BTreeMap<String, SystemTime> {
     let entries = home().and_then(|home| home.join("thread-writer-locks").read_dir().ok());

@@ -2,7 +2,7 @@
 //! Spec: §11 "Clients"
 
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
@@ -127,6 +127,9 @@ fn watch_windows(
     let mut windows: Vec<ProcessIdentity> = Vec::new();
     // `None` until a window is seen. An editor's conversations never have one.
     let mut has_window = None;
+    // A closed window's conversation stays loaded for a minute, and the next window is seen before
+    // it has loaded its own.
+    let mut closed_at = SystemTime::UNIX_EPOCH;
     // This waiter wakes only once. If no hook runs in that turn, a second wake would show the model
     // nothing new.
     let mut waiter: Option<JoinHandle<Option<()>>> = None;
@@ -138,18 +141,19 @@ fn watch_windows(
         if !windows.is_empty() && has_window.replace(true) == Some(false) {
             is_open(true);
         }
-        if windows.is_empty()
-            && has_window == Some(true)
-            && close_conversations(place, session_file)
-        {
-            has_window = Some(false);
-            is_open(false);
+        if windows.is_empty() && has_window == Some(true) {
+            closed_at = SystemTime::now();
+            if close_conversations(place, session_file) {
+                has_window = Some(false);
+                is_open(false);
+            }
         }
         if has_window != Some(true) || read_unlocked(&session_file.shown).conversation.is_some() {
             waiter.take_if(|waiter| waiter.is_finished());
         } else if wake
             && waiter.is_none()
             && let Some(conversation) = codex::waiter::shown_conversation(session_file)
+            && !codex::was_loaded_before(&conversation, closed_at)
         {
             direct::claim_address(place, &conversation, session_file);
             let home_location = place.clone();

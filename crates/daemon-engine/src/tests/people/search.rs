@@ -44,7 +44,7 @@ fn colleagues_are_found_by_prefix_and_strangers_only_by_full_email() {
 }
 
 #[test]
-fn a_colleague_who_was_looked_up_before_joining_is_found_afterwards() {
+fn search_finds_a_new_colleague_despite_an_earlier_lookup() {
     for query in ["da", "dan@example.org"] {
         // The device still watches an absent person for two seconds after the lookup.
         for delay_ms in [0, 1_000, 10_000, 20 * 60_000] {

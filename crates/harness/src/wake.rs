@@ -121,10 +121,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
     if let Some(event @ HookEvent { kind: HookEventKind::Start { .. }, .. }) = &event
         && harness.validates_calls_first()
     {
-        // The start hook usually runs before the server, and so could not tell the daemon.
-        let session_file = find_with_retry()?;
-        hook::exposure::inform_daemon(place, &event.conversation, &session_file);
-        hook::direct::report_conversation(place, &event.conversation, &session_file);
+        report_start(place, &event.conversation, &find_with_retry()?);
     }
     let reason = wait(place, Some(harness), find_with_retry)?;
     if way == WakeMethod::Rewake {
@@ -144,6 +141,13 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
     .ok()
 }
 
+/// Tells the daemon which conversation has started. The start hook usually runs before the server,
+/// and so could not.
+fn report_start(place: &Place, conversation: &str, session_file: &LoadedSessionFile) {
+    hook::exposure::inform_daemon(place, conversation, session_file);
+    direct::report_conversation(place, conversation, session_file);
+}
+
 /// Prints a prompt for an extension each time that its agent should wake. Standard error has
 /// lines for the window.
 fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<()> {
@@ -153,11 +157,11 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     if (harness.row().hooks.is_headless)(host) {
         return None;
     }
-    // Where one process has several conversations, the extension names its own.
-    let conversation_id = if is_forked { std::env::var(CONVERSATION).ok() } else { None };
+    let conversation_id = std::env::var(CONVERSATION).ok();
     let choose_session_file = || {
         let mut session_files = session_file::of_host(place, host);
-        if let Some(id) = &conversation_id {
+        // A process that forks its extensions has several conversations.
+        if is_forked && let Some(id) = &conversation_id {
             session_files.retain(|session_file| {
                 session_file.is_for_conversation(id)
                     || read_unlocked(&session_file.shown).conversation.is_none()
@@ -182,9 +186,11 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
         }
         None
     };
-    if conversation_id.is_some() {
+    if let Some(id) = &conversation_id {
         let own_session_file = find_with_retry()?;
-        if session_file::of_host(place, host).len() > 1
+        if !is_forked {
+            report_start(place, id, &own_session_file);
+        } else if session_file::of_host(place, host).len() > 1
             && let Some(name) = direct::session_name(place, &own_session_file)
         {
             let background_note =

@@ -63,7 +63,7 @@ def test_one_yes_answers_a_question_and_two_follow_ups_until_the_conversation_is
     assert not desk.agent.model.maybe(5) and can_wake(lab.bob)
     sent = follow_up(desk, latest)
     assert until(lambda: sent in lab.bob.run("--json", "request", "list").stdout), desk.window.screen
-    assert not desk.agent.model.has_request()
+    assert not desk.agent.model.has_request(), f"{desk.agent.model.next().new}\n{desk.window.screen}"
 
 
 @pytest.mark.parametrize("kind", VERSIONS)

@@ -61,7 +61,8 @@ export default function messaging(pi) {
   const watch = (ctx) => {
     if (!OPTIONS.wake || ctx.mode !== "tui" || waiter) return
     const [program = "", ...words] = OPTIONS.hook
-    const child = spawn(program, [...words, "--wait"], { stdio: ["ignore", "pipe", "pipe"], windowsHide: true })
+    const env = { ...process.env, MESSAGING_CONVERSATION: ctx.sessionManager.getSessionId() }
+    const child = spawn(program, [...words, "--wait"], { env, stdio: ["ignore", "pipe", "pipe"], windowsHide: true })
     child.on("error", () => {}).on("close", () => (waiter = undefined))
     createInterface({ input: child.stdout }).on("line", (line) => {
       nudge = line

@@ -179,8 +179,9 @@ impl Oracle {
         let uses_share = to == Party::Share || kind == ShareAnswer && is_entering;
         let uses_offer = to == Party::Offer;
         let serves = kind == ShareAnswer || kind == TaskResult && !is_entering;
+        let answers = !flow.is_incoming() && from != Party::Terminal && matches!(kind, Reply(_));
         [
-            (AccessRule::Block, self.has(Limit::Blocked) && (asks || chats || serves)),
+            (AccessRule::Block, self.has(Limit::Blocked) && (asks || chats || serves || answers)),
             (
                 AccessRule::AskNo,
                 self.has(Limit::AskNo) && (asks && is_entering || uses_share || uses_offer),

@@ -14,15 +14,14 @@ use std::thread;
 
 use messaging_testkit::programs::{CommandOutput, DirectoryProcess};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::agents::{TestMcpAgent, program};
-use crate::harness::{E2eDevice, executable, failure, short_folder, wait};
+use crate::harness::{E2eDevice, TestFolder, executable, failure, short_folder, wait};
 
 /// A directory and a folder for the devices' homes.
 struct DirectoryE2eFixture {
     directory: DirectoryProcess,
-    folder: TempDir,
+    folder: TestFolder,
 }
 
 impl DirectoryE2eFixture {

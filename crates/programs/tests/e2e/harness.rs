@@ -3,8 +3,10 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::time::Duration;
+use std::{fs, thread};
 
 use messaging_testkit::programs::{
     AdminCallError, BlockingAdminClient, CommandOutput, DaemonProcess, RelayProcess,
@@ -20,9 +22,53 @@ pub(crate) fn executable() -> &'static Path {
 }
 
 /// Creates a private folder with a path short enough for the Unix sockets inside it.
-pub(crate) fn short_folder() -> TempDir {
+pub(crate) fn short_folder() -> TestFolder {
     let base = messaging_runtime::files::short_temp_dir();
-    tempfile::Builder::new().prefix("m-").tempdir_in(base).unwrap()
+    TestFolder(tempfile::Builder::new().prefix("m-").tempdir_in(base).unwrap())
+}
+
+/// A temporary folder whose files all vanish at once on drop.
+pub(crate) struct TestFolder(TempDir);
+
+impl TestFolder {
+    pub(crate) fn path(&self) -> &Path {
+        self.0.path()
+    }
+}
+
+impl Drop for TestFolder {
+    fn drop(&mut self) {
+        // Rename first, because deleting stops at a folder in which a keeper has just written. That
+        // keeper would find the rest of its home, and wait a day for the daemon.
+        let renamed = self.path().with_extension("deleted");
+        let _ = fs::rename(self.path(), &renamed).and_then(|()| fs::remove_dir_all(&renamed));
+    }
+}
+
+#[test]
+fn test_folder_vanishes_while_a_process_writes_in_any_part() {
+    for busy in 0..8 {
+        let folder = short_folder();
+        let root = folder.path().to_owned();
+        let parts: Vec<_> = (0..8).map(|part| root.join(part.to_string())).collect();
+        for part in &parts {
+            fs::create_dir(part).unwrap();
+            (0..50).for_each(|file| fs::write(part.join(format!("old-{file}")), "").unwrap());
+        }
+
+        let is_dropped = AtomicBool::new(false);
+        thread::scope(|scope| {
+            scope.spawn(|| {
+                for file in (0..).take_while(|_| !is_dropped.load(Ordering::SeqCst)) {
+                    let _ = fs::write(parts[busy].join(format!("new-{file}")), "");
+                }
+            });
+            wait("the first write", || parts[busy].join("new-0").exists().then_some(()));
+            drop(folder);
+            is_dropped.store(true, Ordering::SeqCst);
+        });
+        assert!(!root.exists(), "{busy}");
+    }
 }
 
 /// Polls `look` until it returns a value.
@@ -34,7 +80,7 @@ pub(crate) fn wait<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// A relay and a folder for the devices' homes.
 pub(crate) struct E2eFixture {
     pub(crate) relay: RelayProcess,
-    folder: TempDir,
+    folder: TestFolder,
 }
 
 impl E2eFixture {
@@ -435,7 +481,7 @@ impl StreamingCliProcess {
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
         let stdout = child.stdout.take().unwrap();
         let (tell, told) = mpsc::channel();
-        std::thread::spawn(move || {
+        thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
                 let _ = tell.send(serde_json::from_str(&line).unwrap());
             }

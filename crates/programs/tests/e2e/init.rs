@@ -8,13 +8,12 @@ use std::process::Command;
 use messaging_testkit::programs::CommandOutput;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::agents::{TestMcpAgent, program};
-use crate::harness::{E2eFixture, OutputExt as _, failure, run, short_folder};
+use crate::harness::{E2eFixture, OutputExt as _, TestFolder, failure, run, short_folder};
 
 /// A user with an empty `HOME`, whose `PATH` has our programs and nothing else.
-pub(crate) struct InitUserFixture(TempDir);
+pub(crate) struct InitUserFixture(TestFolder);
 
 impl InitUserFixture {
     pub(crate) fn new() -> Self {

@@ -9,7 +9,7 @@ use messaging_testkit::rng::SimRng;
 use serde_json::Value;
 
 use crate::harness::{
-    E2eDevice, E2eFixture, OutputExt as _, executable, failure, short_folder, wait,
+    E2eDevice, E2eFixture, OutputExt as _, TestFolder, executable, failure, short_folder, wait,
 };
 use crate::proxy::LossyTcpProxy;
 
@@ -25,7 +25,7 @@ fn machines(admin: &E2eDevice) -> Vec<String> {
 struct ProxiedTeamFixture {
     proxy: LossyTcpProxy,
     _relay: RelayProcess,
-    folder: tempfile::TempDir,
+    folder: TestFolder,
     alice: E2eDevice,
 }
 

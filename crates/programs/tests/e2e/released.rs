@@ -14,15 +14,14 @@ use std::process::{Command, Stdio};
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_testkit::programs::TestChildProcess;
 use serde_json::{Value, json};
-use tempfile::TempDir;
 
 use crate::files::saved;
-use crate::harness::{E2eDevice, command, executable, run, short_folder, wait};
+use crate::harness::{E2eDevice, TestFolder, command, executable, run, short_folder, wait};
 
 /// A copy of a recording, which also serves as the user's `HOME`.
 struct RestoredHomeFixture {
     path: PathBuf,
-    _folder: TempDir,
+    _folder: TestFolder,
 }
 
 impl RestoredHomeFixture {

@@ -6,16 +6,15 @@ use std::net::TcpListener;
 use messaging_tau::{Address, TauEnvelopeHeader, TauIdentity, TauPlaintext};
 use messaging_testkit::programs::{TauPeer, TauSpineProcess, TestHttpResponse};
 use serde_json::{Value, json};
-use tempfile::TempDir;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::{self, Message};
 
-use crate::harness::{executable, short_folder};
+use crate::harness::{TestFolder, executable, short_folder};
 
 const JSON: &str = "Content-Type: application/json; charset=utf-8\r\n";
 const NO_LIMITS: [(&str, &str); 2] = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
 
-fn start(variables: &[(&'static str, &str)]) -> (TauSpineProcess, TempDir) {
+fn start(variables: &[(&'static str, &str)]) -> (TauSpineProcess, TestFolder) {
     let folder = short_folder();
     (
         TauSpineProcess::start(executable(), &folder.path().join("spine.db"), variables).unwrap(),

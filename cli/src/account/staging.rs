@@ -4,11 +4,13 @@
 //! A second daemon signs in, in `HOME/login`, and outlives a command with `--no-wait`. The home
 //! [switches](switch) only when that device is in an account.
 
+use std::fs;
 use std::time::Duration;
 
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, LoginState};
+use messaging_runtime::files;
 
 use crate::account::sign_in::{describe_identity, poll_params};
 use crate::context::CliContext;
@@ -18,7 +20,7 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::home::switch;
 use crate::home::team_archive::{
-    delete_working_folder, invalid_state_error, move_error, move_to_archive,
+    delete_working_folder, ignore_not_found, invalid_state_error, move_error, move_to_archive,
 };
 use crate::mailbox::CliMailbox;
 use crate::render::CliOutput;
@@ -26,6 +28,9 @@ use crate::render::path::display_path;
 use crate::team::relay;
 
 const FOLDER: &str = "login";
+/// An empty file in the staging folder, until the sign-in fails or is cancelled. The second daemon
+/// cannot tell that, because it may be stopped.
+pub(crate) const UNFINISHED_FILE: &str = "unfinished";
 
 const PLAN: &str = "Once this device is in your account, your personal team is archived with its \
                     keys and messages, and your agents move to the directory.";
@@ -41,7 +46,9 @@ const APPROVED: &str =
 pub(crate) enum SignInStep {
     /// It names a directory, and so replaces an unfinished sign-in.
     Start,
+    /// It signs in at the directory that an earlier command has named.
     Continue,
+    Report,
     Cancel,
 }
 
@@ -63,15 +70,18 @@ impl SignInStep {
                 context.print_note(APPROVED);
             }
             // The command's own outcome matters more, and the next run cleans up too.
-            let _ = abandon(&staging).await;
+            let _ = self.abandon(&staging).await;
             return result;
         }
 
         let output = result?;
         let note = if is_in_account(&staging).await? {
             switch_home(context, &staging).await?
-        } else {
+        } else if has_unfinished_file(&staging) {
             UNFINISHED.to_owned()
+        } else {
+            let _ = self.abandon(&staging).await;
+            return Ok(output);
         };
         let notes: Vec<_> = [note].into_iter().chain(output.note.clone()).collect();
         Ok(output.with_note(notes.join("\n")))
@@ -107,17 +117,50 @@ impl SignInStep {
         if self != Self::Cancel {
             CliMailbox::of(context, None)?.copy_key_to(&staging)?;
         }
+        if matches!(self, Self::Start | Self::Continue) {
+            files::replace(&staging.home()?.join(UNFINISHED_FILE), b"").map_err(move_error)?;
+        }
         Ok(Some(staging))
+    }
+
+    /// Stops the second daemon, unless it may be waiting for an approval. Its keys stay, because an
+    /// account may have them.
+    async fn abandon(self, staging: &CliContext) -> Result<(), CliError> {
+        let link = staging.connect().await?;
+        match link.call::<call::DeviceLoginStatus>(&poll_params(Duration::ZERO)).await? {
+            LoginState::Pending(_) => return Ok(()),
+            // This is also the state of a device that waits for a link's approval.
+            LoginState::Idle if self == Self::Report && has_unfinished_file(staging) => {
+                return Ok(());
+            }
+            _ => {}
+        }
+
+        if !is_in_account(staging).await? {
+            remove_unfinished_file(staging)?;
+        }
+        control::stop(staging).await.map(drop)
     }
 }
 
 /// Reminds the person of an unfinished sign-in.
 pub(crate) async fn note_staged_sign_in(context: &CliContext) {
-    if let Ok(staging) = staging_context(context)
-        && control::is_running(&staging).await.unwrap_or(false)
+    if staging_context(context).is_ok_and(|staging| has_unfinished_file(&staging))
+        && is_personal(context).await.unwrap_or(false)
     {
-        context.print_note("A sign-in is unfinished. Next: run `messaging login status`.");
+        context.print_note(
+            "A sign-in is unfinished. Next: run `messaging login status`, or `messaging login \
+             cancel` to give it up.",
+        );
     }
+}
+
+fn has_unfinished_file(staging: &CliContext) -> bool {
+    staging.home().is_ok_and(|folder| folder.join(UNFINISHED_FILE).exists())
+}
+
+fn remove_unfinished_file(staging: &CliContext) -> Result<(), CliError> {
+    ignore_not_found(fs::remove_file(staging.home()?.join(UNFINISHED_FILE))).map_err(move_error)
 }
 
 /// Stops the second daemon of an unfinished sign-in.
@@ -135,6 +178,7 @@ async fn clear_staging(context: &CliContext, staging: &CliContext) -> Result<(),
     let home = context.home()?;
     let folder = staging.home()?;
     control::stop(staging).await?;
+    remove_unfinished_file(staging)?;
     if !folder.join("identity.json").exists() {
         return delete_working_folder(&home, &[FOLDER]).map_err(move_error);
     }
@@ -159,16 +203,6 @@ async fn is_personal(context: &CliContext) -> Result<bool, CliError> {
 async fn is_in_account(staging: &CliContext) -> Result<bool, CliError> {
     let device = staging.connect().await?.call::<call::DeviceStatus>(&Nothing {}).await?;
     Ok(matches!(device.binding, Binding::Bound | Binding::AttestDue))
-}
-
-/// Stops the second daemon, unless another command is signing in. Its keys stay, because an account may have them.
-async fn abandon(staging: &CliContext) -> Result<(), CliError> {
-    let link = staging.connect().await?;
-    let state = link.call::<call::DeviceLoginStatus>(&poll_params(Duration::ZERO)).await?;
-    if !matches!(state, LoginState::Pending(_)) {
-        control::stop(staging).await?;
-    }
-    Ok(())
 }
 
 /// Archives the personal team, and restarts the daemon in the directory. Returns a note for the person.

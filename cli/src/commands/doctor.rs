@@ -5,6 +5,7 @@ mod fix;
 
 use serde_json::{Value, json};
 
+use crate::account::staging;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -39,6 +40,7 @@ impl DoctorArgs {
         if self.fix && !fix::run(context).await? {
             return Ok(CliOutput::declined());
         }
+        staging::note_staged_sign_in(context).await;
         Ok(self.build_report(context, &run_checks(context).await?))
     }
 

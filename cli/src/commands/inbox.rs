@@ -10,6 +10,7 @@ use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 
+use crate::account::staging;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -48,6 +49,8 @@ impl InboxArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let mailbox_key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
+        staging::note_staged_sign_in(context).await;
+
         let list_params = ListItems {
             key: mailbox_key,
             unread_only: !self.all,

@@ -86,7 +86,8 @@ impl LoginArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let step = match self.verb {
             None if self.begin.directory.is_some() => SignInStep::Start,
-            None | Some(LoginCommand::Status(_)) => SignInStep::Continue,
+            None => SignInStep::Continue,
+            Some(LoginCommand::Status(_)) => SignInStep::Report,
             Some(LoginCommand::Cancel(_)) => SignInStep::Cancel,
         };
         let is_first_sign_in = self.verb.is_none() && !is_signed_in(context).await;

@@ -46,9 +46,7 @@ impl StatusArgs {
             let scp_servers =
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let overview = StatusCommandData::fetch_when_settled(context, &link).await?;
-            if overview.status.is_personal() {
-                staging::note_staged_sign_in(context).await;
-            }
+            staging::note_staged_sign_in(context).await;
             return Ok(StatusCommandData { scp: scp_servers, ..overview }
                 .build_report(&context.screen, is_brief));
         }

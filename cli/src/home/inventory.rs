@@ -19,6 +19,7 @@ use messaging_worker::{SCRATCH_PREFIX, is_worktree_record};
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
+use crate::account::staging::UNFINISHED_FILE;
 use crate::config_file::ConfigFile;
 use crate::shares;
 
@@ -138,6 +139,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["config.json" | "config.json.new"] if nested_home_path.is_some() => {
             has_sibling_file(DATABASE)
         }
+        [UNFINISHED_FILE] if nested_home_path.is_some() => read_file_start(path).is_empty(),
         ["config.json"] => has_only_settings(path),
         // Windows cannot lock a folder.
         [".lock"] => cfg!(windows) && read_file_start(path).is_empty(),

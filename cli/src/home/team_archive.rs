@@ -154,7 +154,7 @@ pub(crate) fn delete_working_folder(home: &Path, folder: &[&str]) -> io::Result<
 }
 
 /// Treats a missing file as success.
-pub(super) fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
+pub(crate) fn ignore_not_found(result: io::Result<()>) -> io::Result<()> {
     result.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 

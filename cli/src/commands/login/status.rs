@@ -4,7 +4,8 @@
 use std::time::{Duration, Instant};
 
 use messaging_ipc::current::call;
-use messaging_ipc::shapes::{LoginPurpose, LoginState};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::{Binding, LoginPurpose, LoginState};
 
 use crate::account::sign_in::{
     POLL_TIMEOUT, describe_identity, failure_remedy, poll_params, purpose_phrase,
@@ -15,6 +16,9 @@ use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::{CliOutput, KeyValueList};
 use crate::screen::TextStyle;
+
+const NO_ACCOUNT: &str = "Next: approve the link if one is waiting, or run `messaging login`. A \
+                          restart of the daemon ends the wait for a code or a link.";
 
 /// Show the status of the latest sign-in
 ///
@@ -73,7 +77,21 @@ async fn report_login_state(
     let mut note = None;
     match state {
         LoginState::Idle => {
-            summary_rows.add("Sign-in", "none since the daemon started");
+            // A link is no sign-in, and a restart forgets one, so only the device tells the outcome.
+            match link.call::<call::DeviceStatus>(&Nothing {}).await.map(|device| device.binding) {
+                Ok(Binding::Bound | Binding::AttestDue) => {
+                    summary_rows.add("Sign-in", "none is pending");
+                    summary_rows.add_styled("Device", "in your account", TextStyle::Good);
+                }
+                Ok(Binding::None) => {
+                    summary_rows.add("Sign-in", "none since the daemon started");
+                    summary_rows.add_styled("Device", "in no account yet", TextStyle::Warn);
+                    note = Some(NO_ACCOUNT.to_owned());
+                }
+                _ => {
+                    summary_rows.add("Sign-in", "none since the daemon started");
+                }
+            }
             exit_code = if waited { CliExitCode::Failed } else { CliExitCode::Done };
         }
         LoginState::Pending(start) => {

@@ -8,7 +8,7 @@ use messaging_testkit::programs::PtyProcess;
 use serde_json::json;
 
 use super::{DirectoryE2eFixture, arrives, person, settled};
-use crate::harness::{E2eDevice, OutputExt as _, command, failure, wait};
+use crate::harness::{E2eDevice, OutputExt as _, command, failure, run, wait};
 
 /// Runs a command that must succeed, and checks that its stdout or stderr contains `words`.
 #[track_caller]
@@ -318,6 +318,57 @@ fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
             assert_eq!(names, ["cli"], "{label}");
             laptop.ok(&["daemon", "stop"]);
         }
+    }
+}
+
+#[test]
+fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
+    let town = DirectoryE2eFixture::new();
+    let relay = town.directory.relay.host();
+    let [desk] = town.residents([("alice", "desk")]);
+
+    for (verb, is_approved) in ["login", "link"].into_iter().flat_map(|v| [(v, true), (v, false)]) {
+        let label = format!("{verb}-{is_approved}");
+        let laptop = town.machine(&label);
+        let assert_reminders = |expected: bool| {
+            for command in ["status", "inbox", "doctor"] {
+                let ran = laptop.run(&[command]);
+                assert_eq!(ran.stderr.contains("is unfinished"), expected, "{label}: {ran:?}");
+            }
+        };
+        laptop.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
+        let start = laptop.json(&[verb, &relay, "--yes", "--no-wait", "--label", &label]);
+        let text = |key: &str| start[key].as_str().unwrap();
+        // A script's wait must not end the sign-in.
+        assert_ne!(laptop.run(&["login", "status", "--wait", "0"]).status, 0);
+
+        if is_approved {
+            if verb == "login" {
+                assert!(town.directory.decide(text("userCode"), Some(&label)));
+            } else {
+                let answers = format!("{}\n{}\n", text("link"), text("sas"));
+                assert_eq!(desk.fed(answers.as_bytes(), &["device", "add"]).status, 0);
+            }
+            let staged = || run(command(&laptop.home().join("login"), &["device", "status"]), b"");
+            wait("the approval", || staged().stdout.contains("current").then_some(()));
+        }
+        laptop.ok(&["daemon", "stop"]);
+        laptop.ok(&["daemon", "start"]);
+        assert_reminders(true);
+
+        if is_approved {
+            says(&laptop, &["login", "status"], "in your account");
+            assert!(
+                !laptop.home().join("login").exists() && !laptop.home().join("joined").exists()
+            );
+        } else {
+            says(&laptop, &["login", "status"], "in no account yet");
+            assert_reminders(true);
+            laptop.ok(&["login", "cancel"]);
+            assert!(!laptop.run(&["login", "status"]).stderr.contains("After the approval"));
+        }
+        assert_reminders(false);
+        laptop.ok(&["daemon", "stop"]);
     }
 }
 

@@ -22,6 +22,7 @@ use messaging_core::roster::Entry;
 use messaging_core::time::Ms;
 use messaging_wire::hosting;
 use messaging_wire::{ClientFrame, FrameError, Join, RecvAck, RosterAppend, text};
+use ring::digest;
 use serde_json::{Value, json};
 
 use crate::directory::PreparedDirRequest;
@@ -356,7 +357,7 @@ impl FramePreparer {
             canonical_envelope.envelope(),
             sizes,
             env,
-            canonical_envelope.digest(),
+            sha256(env)?,
             is_signature_valid,
         )))
     }
@@ -413,4 +414,9 @@ impl FramePreparer {
 /// The smallest payload that is a presence.
 fn empty_presence() -> Value {
     json!({"seq": 0, "label": "x", "sessions": [], "features": []})
+}
+
+/// Gives the same result as [`Written::digest`], but faster on processors without SHA instructions.
+fn sha256(text: &str) -> Option<[u8; 32]> {
+    digest::digest(&digest::SHA256, text.as_bytes()).as_ref().try_into().ok()
 }

@@ -106,11 +106,14 @@ pub(crate) fn open_requests(
 }
 
 /// Lists the sent messages whose exchanges may be open, oldest first. An outcome is listed for a week after its request expired.
+/// An ended worker's result is left out, because it waits in the list of workers.
 pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<SentRow>, StoreError> {
     let sql = format!(
         "SELECT {} FROM sent WHERE id IN (
            SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = 'held' OR outcome_unread)
              AND exp > ?2 AND (outcome_unread OR (exp > ?1 AND task_id IS NULL AND (asks OR NOT was_approved)))
+             AND (stage IN ('rejected', 'expired') OR NOT EXISTS (SELECT 1 FROM workers JOIN tasks ON tasks.id = workers.task
+               WHERE workers.task = sent.task_id AND role = 'requester' AND NOT {OPEN}))
            UNION SELECT id FROM held WHERE exp > ?1 AND judged_in IS NULL
            UNION SELECT request_id FROM tasks WHERE role = 'requester' AND {OPEN}
            UNION SELECT reply_to FROM inbox INDEXED BY inbox_session

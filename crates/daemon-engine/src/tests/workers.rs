@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use crate::store::exchanges;
 use crate::turn::input::DaemonInput;
 
 /// Builds a team of Alice's laptop with her agent `lead`, her desk, and Bob.
@@ -125,6 +126,22 @@ fn scoped_agent_does_not_take_over_an_ended_agents_mail() {
         let new = bench.session(0, "api", scope);
 
         assert_eq!(bench.texts(&new).len(), mail);
+    }
+}
+
+#[test]
+fn ended_workers_are_not_read_for_the_list_of_exchanges() {
+    let (mut bench, lead) = team();
+    let requests = |bench: &DaemonEngineFixture| {
+        let view = bench.daemons[0].running.as_ref().unwrap().view();
+        exchanges::sent_requests(&view, bench.now.wall).unwrap().len()
+    };
+
+    for reason in ["exited", "stopped", "signaled", "limit"] {
+        spawn(&mut bench, &lead, reason, None).unwrap();
+        assert_eq!(requests(&bench), 1, "{reason}");
+        end(&mut bench, reason, reason, "Done.");
+        assert_eq!(requests(&bench), 0, "{reason}");
     }
 }
 

@@ -14,9 +14,10 @@ from support.lab import Lab, Person, until
 # How the rows of each table differ from its first one. `n` numbers them.
 ID = "printf('01ARZ3NDEKTSV4RR%010d', n)"
 TEXT = "'the build of change ' || n || ' is green, so it can be deployed after lunch'"
+FOLD = f"{TEXT} || char(10, 10)"
 CHANGES = {
     "inbox": {"seq": "n", "id": ID, "arrived_at": "arrived_at - 200000 + n"},
-    "lines": {"seq": "n", "change_seq": "n", "id": ID, "at": "at - 200000 + n", "text": TEXT, "fold": TEXT},
+    "lines": {"seq": "n", "change_seq": "n", "id": ID, "at": "at - 200000 + n", "text": TEXT, "fold": FOLD},
 }
 
 
@@ -31,7 +32,9 @@ def fill(person: Person, first: int, last: int) -> None:
                 f"INSERT INTO {table} SELECT {', '.join(columns)} FROM numbers, (SELECT * FROM {table} LIMIT 1)",
                 [first, last],
             )
-        database.execute("UPDATE kv SET value = ? WHERE key = 'chat.seq'", [str(last)])
+        # The second key keeps the daemon from checking the search index, which lacks these rows.
+        for key in ("chat.seq", "search.12.lines"):
+            database.execute("INSERT OR REPLACE INTO kv VALUES (?, ?)", [key, str(last)])
         database.execute("INSERT OR REPLACE INTO read_cursors VALUES ('dm:bob', ?)", [last])
     person.cli("daemon", "start")
 
@@ -45,6 +48,7 @@ def copy(desk: Person, laptop: Person, count: int) -> None:
     idle = [memory_mib(person, "VmRSS") for person in (desk, laptop)]
     start = time.monotonic()
     while laptop.cli("device", "history", "list")["devices"][0]["copies"] < count:
+        assert time.monotonic() - start < 600, "the copy has stalled"
         time.sleep(5)
 
     print(f"{count} copies after {time.monotonic() - start:.0f} s")

@@ -115,7 +115,7 @@ fn measure(what: &str, daemon: &mut DaemonProcess) -> Result<(), TestRunError> {
         times[0].push(start.elapsed().as_secs_f64() * 1e3);
         // Each key is paired with a text that appears only after that key is pressed.
         for (at, key, text) in
-            [(1, "2", "SEES MAIL"), (2, "3", "ordinary length"), (3, "i", "To api")]
+            [(1, "2", "SEES MAIL"), (2, "3", "ordinary length"), (3, "i", "Esc close")]
         {
             let start = Instant::now();
             terminal.press(key)?;

@@ -144,8 +144,12 @@ impl CliMailbox {
         let registered = link.call::<call::SessionRegister>(&register_params.into()).await?;
         if registered.name != self.name {
             link.print_note(&format!(
-                "{} belongs to another key: others reach this mailbox as {}.",
-                self.name, registered.name
+                "{name} belongs to another key: others reach this mailbox as {}. `messaging \
+                 agents read {name} --messages` shows the mail for {name}. If you have lost that \
+                 key, restore {} from a backup.",
+                registered.name,
+                display_path(&self.path),
+                name = self.name
             ));
         }
         Ok(key)
@@ -196,14 +200,15 @@ impl CliMailbox {
                 },
             ));
         }
-        let text = fs::read_to_string(&self.path).with_path("read", &self.path)?;
-        SessionKey::parse(text.trim_end()).map(Some).map_err(|_| {
+        let bytes = fs::read(&self.path).with_path("read", &self.path)?;
+        SessionKey::parse(String::from_utf8_lossy(&bytes).trim_end()).map(Some).map_err(|_| {
             CliError::local_failure(
                 format!(
                     "the mailbox's key file {} does not contain a key",
                     display_path(&self.path)
                 ),
-                "restore that file from a backup, or delete it to get a new mailbox.",
+                "restore that file from a backup. Without one, delete it to get a new mailbox, \
+                 which has another name.",
             )
         })
     }
@@ -270,8 +275,10 @@ mod tests {
         let home = tempfile::tempdir().unwrap();
         let mailbox = mailbox(home.path());
         let key = mailbox.key().unwrap();
-        for length in [0, 1, 21] {
-            fs::write(&mailbox.path, &key.as_str()[..length]).unwrap();
+        let truncated = [0, 1, 21].map(|length| key.as_str().as_bytes()[..length].to_vec());
+        let garbage = (0..=u8::MAX).filter(|byte| !byte.is_ascii()).map(|byte| vec![byte; 43]);
+        for damaged in truncated.into_iter().chain(garbage) {
+            fs::write(&mailbox.path, damaged).unwrap();
             let fault = mailbox.key().unwrap_err();
             assert!(fault.message.contains("cli.key") && fault.remedy.contains("delete"));
 

@@ -35,8 +35,9 @@ pub(crate) const UNFINISHED_FILE: &str = "unfinished";
 const PLAN: &str = "Once this device is in your account, your personal team is archived with its \
                     keys and messages, and your agents move to the directory.";
 
-const UNFINISHED: &str = "Your personal team stays in use. After the approval, `messaging login \
-                          status` switches to the directory.";
+const UNFINISHED: &str = "Your personal team stays in use. Once this device is in your account, \
+                          `messaging login status` switches to the directory. `messaging login \
+                          cancel` gives up the sign-in.";
 
 const APPROVED: &str =
     "This device is already in your account. `messaging login status` switches to the directory.";
@@ -148,10 +149,7 @@ pub(crate) async fn note_staged_sign_in(context: &CliContext) {
     if staging_context(context).is_ok_and(|staging| has_unfinished_file(&staging))
         && is_personal(context).await.unwrap_or(false)
     {
-        context.print_note(
-            "A sign-in is unfinished. Next: run `messaging login status`, or `messaging login \
-             cancel` to give it up.",
-        );
+        context.print_note("A sign-in is unfinished. Next: run `messaging login status`.");
     }
 }
 

@@ -10,7 +10,8 @@ use crate::render::CliOutput;
 
 /// Cancel the pending sign-in
 ///
-/// The sign-in code stops working. Does nothing if no sign-in is pending.
+/// The sign-in code stops working. Does nothing if no sign-in is pending. A link from `messaging link` cannot be cancelled,
+/// so do not approve it.
 ///
 /// Examples:
 ///   messaging login cancel

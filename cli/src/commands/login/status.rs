@@ -17,8 +17,9 @@ use crate::exit::CliExitCode;
 use crate::render::{CliOutput, KeyValueList};
 use crate::screen::TextStyle;
 
-const NO_ACCOUNT: &str = "Next: approve the link if one is waiting, or run `messaging login`. A \
-                          restart of the daemon ends the wait for a code or a link.";
+const NO_ACCOUNT: &str = "Next: if you ran `messaging link` in the last ten minutes, and have not \
+                          restarted the daemon, approve that link. Otherwise run `messaging \
+                          login` or `messaging link`.";
 
 /// Show the status of the latest sign-in
 ///

@@ -365,7 +365,7 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
             says(&laptop, &["login", "status"], "in no account yet");
             assert_reminders(true);
             laptop.ok(&["login", "cancel"]);
-            assert!(!laptop.run(&["login", "status"]).stderr.contains("After the approval"));
+            assert!(!laptop.run(&["login", "status"]).stderr.contains("stays in use"));
         }
         assert_reminders(false);
         laptop.ok(&["daemon", "stop"]);

@@ -143,6 +143,10 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     checks.extend(files::check_web_settings(&home));
     checks.extend(files::check_push_failures(&home));
     checks.push(files::check_key_file(&home));
+    // An agent's sandbox may hide the person's keys, which is no fault.
+    if !context.caller().is_agent() {
+        checks.extend(files::check_mailbox_keys(context));
+    }
     checks.extend(ancestry::check(context.caller()));
 
     let is_compatible_daemon =

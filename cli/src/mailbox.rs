@@ -101,6 +101,11 @@ impl CliMailbox {
         }
     }
 
+    /// Checks that the key file, if there is one, is private and contains a key.
+    pub(crate) fn check_key(&self) -> Result<(), CliError> {
+        self.read().map(drop)
+    }
+
     /// Copies the key to the mailbox of the same name in another home.
     pub(crate) fn copy_key_to(&self, other_home: &CliContext) -> Result<(), CliError> {
         let key = self.key()?;

@@ -3,6 +3,7 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
+use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_ipc::current::call;
@@ -71,7 +72,7 @@ impl InboxArgs {
             page.items.iter().filter(|item| item.stage != InboxStage::Read).count();
         let notes: Vec<String> = more_results_note
             .into_iter()
-            .chain(other_waiting_note(&link, listed_unread_count as u64).await)
+            .chain(other_waiting_note(&link, listed_unread_count as u64, page.more).await)
             .collect();
         let note = (!notes.is_empty()).then(|| notes.join("\n"));
         Ok(CliOutput { note, ..CliOutput::of(&page, table.render(&context.screen)) })
@@ -80,14 +81,24 @@ impl InboxArgs {
 
 /// Returns a note on what else is waiting for the person, besides the listed unread messages.
 /// Agents get no note.
-async fn other_waiting_note(link: &DaemonLink<'_>, listed: u64) -> Option<String> {
+async fn other_waiting_note(link: &DaemonLink<'_>, listed: u64, has_more: bool) -> Option<String> {
     if link.caller().is_agent() {
         return None;
     }
     // The note is optional, so ignore a failure.
     let mut counts = fetch_waiting_counts(link).await.ok()?;
     counts.mail = counts.mail.saturating_sub(listed);
-    waiting_note(&counts)
+    if has_more || counts.mail == 0 {
+        return waiting_note(&counts);
+    }
+
+    // The count covers every mailbox, so running `inbox` again would not show the rest.
+    let elsewhere = format!(
+        "Not listed here: {}. `messaging agents` shows each mailbox's count, and `messaging \
+         agents read NAME --messages` its mail.",
+        count_with_noun(std::mem::take(&mut counts.mail), "unread message")
+    );
+    Some([elsewhere].into_iter().chain(waiting_note(&counts)).collect::<Vec<_>>().join("\n"))
 }
 
 /// Returns an item's labels: the sender's place in the tree of workers, whether a reply is

@@ -18,10 +18,12 @@ use messaging_store::{SqlStore, StoreError, StoreOpenError};
 use messaging_worker::offer::OffersFile;
 
 use crate::config_file::check::{ConfigCheckOutcome, check_file};
+use crate::context::CliContext;
 use crate::control::{is_alive, locked_pid};
 use crate::error::CliError;
 use crate::health::DoctorCheck;
 use crate::home::server_problems::MIN_FREE_BYTES;
+use crate::mailbox::CliMailbox;
 
 /// The number of bytes examined at the end of the log.
 const LOG_TAIL: usize = 262_144;
@@ -109,6 +111,13 @@ pub(super) fn check_sockets(place: &Place) -> Vec<DoctorCheck> {
             },
         })
         .collect()
+}
+
+/// Reports the first mailbox whose key file cannot be used.
+pub(super) fn check_mailbox_keys(context: &CliContext) -> Option<DoctorCheck> {
+    let mailboxes = CliMailbox::all(context);
+    let fault = mailboxes.and_then(|all| all.iter().try_for_each(CliMailbox::check_key)).err()?;
+    Some(DoctorCheck::fail("mailbox", fault.message, fault.remedy))
 }
 
 /// Checks that the lock file names the process of the daemon that responds.

@@ -2,7 +2,7 @@
 //! the sender.
 //! Spec: §6.1, §6.4, §8.4, §3, §11
 
-use std::thread;
+use std::{fs, thread};
 
 use serde_json::json;
 
@@ -208,6 +208,42 @@ fn many_commands_at_once_share_one_mailbox() {
     let entries = alice.call("contacts.list", json!({}))["entries"].clone();
     let own = entries.as_array().unwrap().iter().filter(|entry| entry["self"] == true);
     assert_eq!(own.count(), 1);
+}
+
+#[test]
+fn mail_stays_readable_when_the_mailbox_key_is_damaged_lost_or_restored() {
+    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let key_file = alice.home().join("cli/cli.key");
+    let send = |mailbox: &str| {
+        let address = format!("alice/{mailbox}");
+        alice.ok(&["inbox"]);
+        wait("the mailbox", || (bob.run(&["send", &address, mailbox]).status == 0).then_some(()));
+        wait("the mail", || alice.ok(&["inbox"]).contains(mailbox).then_some(()));
+    };
+    let assert_readable_elsewhere = |mailbox: &str| {
+        let inbox = alice.run(&["inbox"]);
+        assert!(inbox.stderr.contains("Not listed here: 1 unread message."), "{inbox:?}");
+        assert!(!inbox.stderr.contains("`messaging inbox`"), "{inbox:?}");
+        let mail = alice.json(&["agents", "read", mailbox, "--messages"]);
+        assert_eq!(mail["entries"][0]["text"], mailbox);
+    };
+    let doctor_names_key = || alice.run(&["doctor"]).stdout.contains("cli.key");
+
+    send("cli");
+    let key = fs::read(&key_file).unwrap();
+    assert!(!doctor_names_key());
+
+    for length in (0..key.len() / 2).step_by(7) {
+        fs::write(&key_file, &key[..length]).unwrap();
+        assert!(doctor_names_key(), "{length} bytes");
+    }
+
+    fs::remove_file(&key_file).unwrap();
+    send("cli-2");
+    assert_readable_elsewhere("cli");
+
+    fs::write(&key_file, key).unwrap();
+    assert_readable_elsewhere("cli-2");
 }
 
 #[test]

@@ -71,7 +71,7 @@ fn device_row(context: &CliContext, device: &DeviceView) -> [TableCell; 5] {
 /// How a device is called in its person's list, and which of the kinds `K` it is.
 #[derive(Debug, clap::Args)]
 pub(crate) struct DeviceLabelArgs<K: ValueEnum + Send + Sync + 'static = DeviceKindArg> {
-    /// Set this device's label [default: the current label, else the host name]
+    /// Set this device's label [default: its label in the key directory, else the host name]
     #[arg(long, value_name = "LABEL")]
     pub(crate) label: Option<Label>,
     /// Set the kind of device [default: the current kind, else laptop]
@@ -98,7 +98,7 @@ impl DeviceLabelArgs {
     ///
     /// Errors: `invalid_state` for a removed device, which can never rejoin.
     pub(crate) fn resolve_label_and_kind(
-        self,
+        &self,
         device: &DeviceStatus,
     ) -> Result<(Option<Label>, OwnKind), CliError> {
         if device.binding == Binding::Removed {
@@ -111,7 +111,7 @@ impl DeviceLabelArgs {
             (Some(DeviceKindArg::Server), _) | (None, Some(DeviceKind::Server)) => OwnKind::Server,
             (Some(DeviceKindArg::Other), _) | (None, Some(_)) => OwnKind::Other,
         };
-        let label = match self.label {
+        let label = match self.label.clone() {
             None if device.binding == Binding::None => Some(team::label_or_default(None)?),
             label => label,
         };

@@ -58,7 +58,7 @@ impl SignInStep {
     pub(crate) async fn run(
         self,
         context: &CliContext,
-        command: impl AsyncFnOnce(&CliContext) -> Result<CliOutput, CliError>,
+        command: impl AsyncFn(&CliContext) -> Result<CliOutput, CliError>,
     ) -> Result<CliOutput, CliError> {
         let Some(staging) = self.prepare(context).await? else { return command(context).await };
 
@@ -75,8 +75,12 @@ impl SignInStep {
             return result;
         }
 
-        let output = result?;
+        let mut output = result?;
         let note = if is_in_account(&staging).await? {
+            if self == Self::Report && output.exit == CliExitCode::Done {
+                // The daemon may have learned of the approval since that report.
+                output = command(&staging).await?;
+            }
             switch_home(context, &staging).await?
         } else if has_unfinished_file(&staging) {
             UNFINISHED.to_owned()

@@ -77,6 +77,10 @@ impl ApproveArgs {
                 "check the new device's screen again; if it shows different digits, do not \
                  approve it.",
             )
+            .with_remedy_for_code(
+                Code::BindingInvalid,
+                "if you approved an earlier link from that device, run `messaging login` there.",
+            )
         })?;
         if history::may_offer(context) {
             let deadline = messaging_runtime::clock::wall().plus(60_000);

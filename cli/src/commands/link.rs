@@ -64,9 +64,9 @@ impl LinkArgs {
         step.run(context, async |context| self.link_device(context).await).await
     }
 
-    async fn link_device(self, context: &CliContext) -> Result<CliOutput, CliError> {
+    async fn link_device(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        if !ensure_joined(context, &link, self.directory, "link").await? {
+        if !ensure_joined(context, &link, self.directory.clone(), "link").await? {
             return Ok(CliOutput::declined());
         }
 

@@ -92,7 +92,7 @@ impl LoginArgs {
         };
         let is_first_sign_in = self.verb.is_none() && !is_signed_in(context).await;
         let report = step
-            .run(context, async |context| match self.verb {
+            .run(context, async |context| match &self.verb {
                 None => self.begin.run(context).await,
                 Some(LoginCommand::Status(command)) => command.run(context).await,
                 Some(LoginCommand::Cancel(command)) => command.run(context).await,
@@ -146,7 +146,7 @@ async fn offer_setup(context: &CliContext) -> Result<(), CliError> {
 }
 
 impl LoginStartArgs {
-    async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+    async fn run(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let mut link = context.connect_for(POLL_TIMEOUT).await?;
         if let Some((url, found)) = realm::find_replacement_directory(&link).await? {
             if !self.rejoin {
@@ -157,7 +157,7 @@ impl LoginStartArgs {
             }
             link = context.connect_for(POLL_TIMEOUT).await?;
         }
-        if !ensure_joined(context, &link, self.directory, "login").await? {
+        if !ensure_joined(context, &link, self.directory.clone(), "login").await? {
             return Ok(CliOutput::declined());
         }
         let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;

@@ -10,8 +10,8 @@ use crate::render::CliOutput;
 
 /// Cancel the pending sign-in
 ///
-/// The sign-in code stops working. Does nothing if no sign-in is pending. A link from `messaging link` cannot be cancelled,
-/// so do not approve it.
+/// The sign-in code no longer adds this device. Does nothing if no sign-in is pending. A link from `messaging link` can
+/// still be approved until it expires, so do not use it.
 ///
 /// Examples:
 ///   messaging login cancel
@@ -23,7 +23,7 @@ use crate::render::CliOutput;
 pub(super) struct LoginCancelArgs {}
 
 impl LoginCancelArgs {
-    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+    pub(super) async fn run(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         let cancel_result = link.call::<call::DeviceLoginCancel>(&Nothing {}).await?;
         Ok(CliOutput::of(&cancel_result, "no sign-in is pending now\n"))

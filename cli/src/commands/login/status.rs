@@ -17,14 +17,14 @@ use crate::exit::CliExitCode;
 use crate::render::{CliOutput, KeyValueList};
 use crate::screen::TextStyle;
 
-const NO_ACCOUNT: &str = "Next: if you ran `messaging link` in the last ten minutes, and have not \
-                          restarted the daemon, approve that link. Otherwise run `messaging \
-                          login` or `messaging link`.";
+const NO_ACCOUNT: &str = "Next: run `messaging login`, or approve the link from `messaging link`. \
+                          After a restart or `messaging login cancel`, get a new link first. If \
+                          you have approved the old one, run `messaging login`.";
 
 /// Show the status of the latest sign-in
 ///
 /// With --wait, exit status 8 means that the sign-in is still pending. A failed sign-in exits with the status of its
-/// error code. The daemon forgets the sign-in when it restarts.
+/// error code. Stopping the daemon ends a pending sign-in. A link from `messaging link` is not shown or waited for.
 ///
 /// Examples:
 ///   messaging login status
@@ -40,7 +40,7 @@ pub(super) struct LoginStatusArgs {
 }
 
 impl LoginStatusArgs {
-    pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+    pub(super) async fn run(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let start = Instant::now();
         let total_wait = Duration::from_secs(self.wait.unwrap_or(0));
         let link = context.connect_for(POLL_TIMEOUT).await?;
@@ -85,7 +85,7 @@ async fn report_login_state(
                     summary_rows.add_styled("Device", "in your account", TextStyle::Good);
                 }
                 Ok(Binding::None) => {
-                    summary_rows.add("Sign-in", "none since the daemon started");
+                    summary_rows.add("Sign-in", "no code is waiting");
                     summary_rows.add_styled("Device", "in no account yet", TextStyle::Warn);
                     note = Some(NO_ACCOUNT.to_owned());
                 }

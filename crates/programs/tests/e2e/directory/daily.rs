@@ -357,7 +357,11 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
         assert_reminders(true);
 
         if is_approved {
-            says(&laptop, &["login", "status"], "in your account");
+            // A daemon that stopped right after the approval must ask the directory again.
+            let switch = wait("the switch", || {
+                Some(laptop.run(&["login", "status"])).filter(|ran| ran.stderr.contains("archived"))
+            });
+            assert!(switch.stdout.contains("in your account"), "{label}: {switch:?}");
             assert!(
                 !laptop.home().join("login").exists() && !laptop.home().join("joined").exists()
             );
@@ -369,6 +373,41 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
         }
         assert_reminders(false);
         laptop.ok(&["daemon", "stop"]);
+    }
+}
+
+#[test]
+fn the_advice_recovers_a_device_whose_link_was_approved_after_a_restart() {
+    let town = DirectoryE2eFixture::new();
+    let relay = town.directory.relay.host();
+    let [desk] = town.residents([("alice", "desk")]);
+    let approve = |link: &serde_json::Value| {
+        let [link, digits] = ["link", "sas"].map(|key| link[key].as_str().unwrap());
+        desk.fed(format!("{link}\n{digits}\n").as_bytes(), &["device", "add"])
+    };
+
+    for has_personal_team in [false, true] {
+        let label = format!("server-{has_personal_team}");
+        let server = town.machine(&label);
+        if has_personal_team {
+            server.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
+        }
+        let old_link = server.json(&["link", &relay, "--yes", "--no-wait", "--label", &label]);
+        server.ok(&["daemon", "stop"]);
+        server.ok(&["daemon", "start"]);
+        assert_eq!(approve(&old_link).status, 0);
+        says(&server, &["login", "status"], "approved the old one, run `messaging login`");
+
+        let refused = approve(&server.json(&["link", "--no-wait", "--label", &label]));
+        assert!(refused.stderr.contains("run `messaging login` there"), "{refused:?}");
+
+        let start = server.json(&["login", "--no-wait", "--label", &label]);
+        assert!(town.directory.decide(start["userCode"].as_str().unwrap(), Some("alice")));
+        wait("the sign-in", || {
+            server.run(&["login", "status"]);
+            server.run(&["device", "status"]).stdout.contains("current").then_some(())
+        });
+        server.ok(&["daemon", "stop"]);
     }
 }
 

@@ -149,12 +149,12 @@ impl CliMailbox {
         let registered = link.call::<call::SessionRegister>(&register_params.into()).await?;
         if registered.name != self.name {
             link.print_note(&format!(
-                "{name} belongs to another key: others reach this mailbox as {}. `messaging \
-                 agents read {name} --messages` shows the mail for {name}. If you have lost that \
-                 key, restore {} from a backup.",
-                registered.name,
+                "{name} belongs to another key: others reach this mailbox as {new_name}. \
+                 `messaging agents read {name} --messages` shows the mail for {name}. If a backup \
+                 has that key, rename {} to {new_name}.key, then restore {name}.key.",
                 display_path(&self.path),
-                name = self.name
+                name = self.name,
+                new_name = registered.name
             ));
         }
         Ok(key)

@@ -242,8 +242,11 @@ fn mail_stays_readable_when_the_mailbox_key_is_damaged_lost_or_restored() {
     send("cli-2");
     assert_readable_elsewhere("cli");
 
+    assert!(alice.run(&["inbox"]).stderr.contains("cli.key to cli-2.key, then restore"));
+    fs::copy(&key_file, key_file.with_file_name("cli-2.key")).unwrap();
     fs::write(&key_file, key).unwrap();
     assert_readable_elsewhere("cli-2");
+    assert!(alice.ok(&["inbox", "--as", "cli-2"]).contains("cli-2"));
 }
 
 #[test]

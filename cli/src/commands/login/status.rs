@@ -17,9 +17,10 @@ use crate::exit::CliExitCode;
 use crate::render::{CliOutput, KeyValueList};
 use crate::screen::TextStyle;
 
-const NO_ACCOUNT: &str = "Next: run `messaging login`, or approve the link from `messaging link`. \
-                          After a restart or `messaging login cancel`, get a new link first. If \
-                          you have approved the old one, run `messaging login`.";
+const NO_ACCOUNT: &str = "Next: run `messaging login`, or approve the link from `messaging link` \
+                          and wait up to a minute. After a restart or `messaging login cancel`, \
+                          get a new link first. If you have approved the old one, run `messaging \
+                          login`.";
 
 /// Show the status of the latest sign-in
 ///

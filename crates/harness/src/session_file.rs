@@ -176,11 +176,13 @@ impl SessionFile {
         caller::record_host(host);
         let hooks = Harness::parse(options.agent.as_str()).map(|harness| &harness.row().hooks);
         let conversation_variable = hooks.and_then(|hooks| hooks.conversation_variable);
+        let was_just_cleared = hooks.is_some_and(|hooks| (hooks.was_just_cleared)());
         if conversation_variable.is_some() {
-            let was_just_cleared = hooks.is_some_and(|hooks| (hooks.was_just_cleared)());
             let wait_limit = if was_just_cleared { EXPECTED_END } else { POSSIBLE_END };
             wait_for_replaced_server(&of_host(place, host), ancestry.me, wait_limit);
         }
+
+        let new_key = options.key.clone();
         let session_file = Self::create_in(&folder::state_dir(place)?, place, &ancestry, options)?;
         // After a failure the hooks treat this server as outdated.
         let _ = outdated_server::record_version(place, ancestry.me);
@@ -189,7 +191,10 @@ impl SessionFile {
         if let Some(id) = conversation_variable.and_then(|name| std::env::var(name).ok())
             && read_unlocked(&hook_state_path).conversation.is_none()
         {
-            conversations::bind_conversation(&hook_state_path, Some(&id));
+            // The daemon sees no gap between two servers while the old one's waiter is connected.
+            let has_old_key = *session_file.key() != new_key && !session_file.is_worker();
+            let was_cleared = was_just_cleared && has_old_key;
+            conversations::bind_conversation(&hook_state_path, Some(&id), was_cleared);
         }
         Some(session_file)
     }

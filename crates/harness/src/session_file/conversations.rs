@@ -89,7 +89,7 @@ pub(crate) fn claim_session_file(
             Some(at) => session_files.swap_remove(at),
             None => add_session_file(first)?,
         };
-    bind_conversation(&session_file.shown, Some(conversation))?;
+    bind_conversation(&session_file.shown, Some(conversation), false)?;
     Some(session_file)
 }
 
@@ -116,12 +116,17 @@ fn add_session_file(first: &LoadedSessionFile) -> Option<LoadedSessionFile> {
     Some(LoadedSessionFile { record, shown: path.with_extension("shown") })
 }
 
-pub(super) fn bind_conversation(shown: &Path, conversation: Option<&str>) -> Option<()> {
+/// Starts a hook state afresh. `was_cleared` reports an earlier conversation that the state no longer names.
+pub(super) fn bind_conversation(
+    shown: &Path,
+    conversation: Option<&str>,
+    was_cleared: bool,
+) -> Option<()> {
     let mut locked_state = LockedHookState::open_by(shown, Instant::now() + LOCK_TIMEOUT)?;
-    let was_cleared = conversation.is_some() && locked_state.shown.conversation.is_some();
+    let replaces_another = conversation.is_some() && locked_state.shown.conversation.is_some();
     locked_state.shown = HookState {
         conversation: conversation.map(str::to_owned),
-        was_cleared,
+        was_cleared: was_cleared || replaces_another,
         ..HookState::default()
     };
     locked_state.save().ok_or_log("save the hook's state")
@@ -133,6 +138,6 @@ pub(crate) fn release(session_file: &LoadedSessionFile) {
     match session_file.record.beside {
         Some(_) => remove(&session_file.shown),
         // If this fails, the next conversation gets a further session file.
-        None => drop(bind_conversation(&session_file.shown, None)),
+        None => drop(bind_conversation(&session_file.shown, None, false)),
     }
 }

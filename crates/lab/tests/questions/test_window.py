@@ -1,9 +1,13 @@
 """A teammate's request appears in the agent's window, where only the person can allow it."""
 
+import contextlib
 import itertools
 import json
+import os
+import pathlib
 import re
 import shlex
+import signal
 
 import pytest
 
@@ -64,6 +68,40 @@ def test_one_yes_answers_a_question_and_two_follow_ups_until_the_conversation_is
     sent = follow_up(desk, latest)
     assert until(lambda: sent in lab.bob.run("--json", "request", "list").stdout), desk.window.screen
     assert not desk.agent.model.has_request(), f"{desk.agent.model.next().new}\n{desk.window.screen}"
+
+
+@pytest.mark.parametrize("command", ["/clear", "/reset"])
+@pytest.mark.parametrize("slow_program", ["messagingd", "--wait"])
+@LONG
+def test_clearing_copilot_ends_the_follow_ups_whichever_program_is_slow(lab, command, slow_program):
+    def running(word):
+        with_word = set()
+        for pid in lab.processes():
+            with contextlib.suppress(OSError):
+                if word in pathlib.Path(f"/proc/{pid}/cmdline").read_text():
+                    with_word.add(pid)
+        return with_word
+
+    desk = Desk(lab, Copilot, form=True)
+    request = ask(lab)
+    allow_with_follow_ups(desk.terminal, request)
+    latest = answer(desk, request, "8080")
+    assert can_wake(lab.bob)
+    servers, waiters, stopped = running("messaging-mcp"), running("--wait"), running(slow_program)
+    assert servers and waiters and stopped
+
+    for pid in stopped:
+        os.kill(pid, signal.SIGSTOP)
+    desk.window.type(command)
+    assert until(lambda: running("--wait") - waiters and not running("messaging-mcp") & servers)
+    assert not desk.agent.model.maybe(2)
+    for pid in stopped:
+        os.kill(pid, signal.SIGCONT)
+
+    assert until(lambda: not running("--wait") & waiters) and can_wake(lab.bob)
+    sent = follow_up(desk, latest)
+    assert until(lambda: sent in lab.bob.run("--json", "request", "list").stdout), desk.window.screen
+    assert not desk.agent.model.has_request(), desk.window.screen
 
 
 @pytest.mark.parametrize("kind", VERSIONS)

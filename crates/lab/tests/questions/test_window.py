@@ -66,7 +66,7 @@ def test_one_yes_answers_a_question_and_two_follow_ups_until_the_conversation_is
         desk.window.keys("Enter")
     assert not desk.agent.model.maybe(5) and can_wake(lab.bob)
     sent = follow_up(desk, latest)
-    assert until(lambda: sent in lab.bob.run("--json", "request", "list").stdout), desk.window.screen
+    assert until(lambda: sent in [held["id"] for held in requests(lab.bob)]), desk.window.screen
     assert not desk.agent.model.has_request(), f"{desk.agent.model.next().new}\n{desk.window.screen}"
 
 
@@ -100,7 +100,7 @@ def test_clearing_copilot_ends_the_follow_ups_whichever_program_is_slow(lab, com
 
     assert until(lambda: not running("--wait") & waiters) and can_wake(lab.bob)
     sent = follow_up(desk, latest)
-    assert until(lambda: sent in lab.bob.run("--json", "request", "list").stdout), desk.window.screen
+    assert until(lambda: sent in [held["id"] for held in requests(lab.bob)]), desk.window.screen
     assert not desk.agent.model.has_request(), desk.window.screen
 
 

@@ -91,7 +91,10 @@ impl ApproveArgs {
         }
 
         let report = CliOutput::of(&approve_result, format!("approved {}\n", approve_result.label));
-        Ok(report.with_note("Next: check the new device, which will be ready within a minute."))
+        Ok(report.with_note(
+            "Next: check the new device. If it is not ready within a minute, run `messaging login \
+             status` there.",
+        ))
     }
 }
 

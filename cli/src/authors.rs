@@ -93,3 +93,20 @@ async fn recall_or_ask(
     })?;
     Ok(person)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn authors_of_version_99c3fbd2_open_intact() {
+        let recorded = include_bytes!(
+            "../../crates/daemon-engine/src/tests/released/99c3fbd2/answers/authors.json"
+        );
+        let home = tempfile::tempdir().unwrap();
+        messaging_runtime::files::write_new(&home.path().join(FILE), recorded).unwrap();
+
+        let file = home_file::read::<AuthorsFile>(home.path(), FILE).unwrap();
+        assert_eq!(file.authors["alice@example.org"].as_str(), "alice");
+    }
+}

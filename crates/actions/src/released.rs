@@ -1,10 +1,13 @@
-//! Opens the `shares.json` and the records of providers that released versions wrote.
+//! Opens the files in a home that released versions wrote: shares, providers, sessions' facts and the rendezvous token.
 
 use std::fs;
+use std::path::Path;
 
 use messaging_client::Place;
 use messaging_harness::provider::window::WindowProvider;
+use messaging_harness::session_facts::{GuardStatus, SessionFacts};
 use messaging_runtime::files;
+use messaging_runtime::hosting::RendezvousToken;
 use serde_json::{Value, json};
 
 use crate::shares_file::SharesFile;
@@ -36,6 +39,32 @@ fn provider_record_of_version_37716577_opens_intact() {
     assert_eq!(provider.route.host, "models.invalid");
     let recorded: Value = serde_json::from_slice(&bytes).unwrap();
     assert_has_members(&json!(provider), &recorded["provider"]);
+}
+
+#[test]
+fn session_facts_of_version_99c3fbd2_open_intact() {
+    let recording = Path::new(RECORDINGS).join("99c3fbd2/facts");
+    let home = tempfile::tempdir().unwrap();
+    let folder = home.path().join("harness/guards");
+    files::create_private_folders(&folder).unwrap();
+    for entry in fs::read_dir(recording.join("home/harness/guards")).unwrap().map(Result::unwrap) {
+        files::write_new(&folder.join(entry.file_name()), &fs::read(entry.path()).unwrap())
+            .unwrap();
+    }
+
+    let recorded: Value =
+        serde_json::from_slice(&fs::read(recording.join("answers.json")).unwrap()).unwrap();
+    let key = serde_json::from_value(recorded["key"].clone()).unwrap();
+    let facts = SessionFacts::of_key(&Place::home(home.path()), &key);
+    assert_eq!(json!(facts.name()), recorded["name"]);
+    assert_eq!(facts.guard_status(), GuardStatus::Broken);
+}
+
+#[test]
+fn rendezvous_token_of_version_99c3fbd2_opens_intact() {
+    let home = Path::new(RECORDINGS).join("99c3fbd2/token");
+    let token = RendezvousToken::saved(&home, &"https://127.0.0.1:8443".parse().unwrap());
+    assert_eq!(token.unwrap().expose(), "made-up-token");
 }
 
 fn assert_has_members(new: &Value, old: &Value) {

@@ -115,6 +115,16 @@ fn team_database_of_version_37716577_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_99c3fbd2_opens_intact() {
+    check_team("99c3fbd2/team");
+}
+
+#[test]
+fn answered_and_waiting_questions_of_version_99c3fbd2_open_intact() {
+    ReleasedDataFixture::of("99c3fbd2/answers").check_answers();
+}
+
+#[test]
 fn deletions_and_channel_changes_of_version_37716577_open_intact() {
     ReleasedDataFixture::of("37716577/chats").check_answers();
 }

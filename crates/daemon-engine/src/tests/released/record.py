@@ -215,7 +215,7 @@ def team(lab: Lab, out: pathlib.Path) -> None:
     write(out / "browser.json", {"token": token, "subscription": subscription})
 
     bob.cli("grant", "set", "alice", "--ask=request", "--yes")
-    alice.cli("send", "bob/cli", "This waits for approval.")
+    alice.cli("send", "bob/cli@desk", "This waits for approval.")
     assert until(lambda: "waits" in bob.run("request", "list").stdout)
     time.sleep(3)  # Lets the receipts arrive.
     stop(laptop)
@@ -506,6 +506,48 @@ def approvals(lab: Lab, out: pathlib.Path) -> None:
     write(out / "approvals.json", cases)
 
 
+def answers(lab: Lab, out: pathlib.Path) -> None:
+    """Bob's record of an author, a question that he has answered, and one that waits. It needs 99c3fbd2 or later."""
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    sh(bob, "echo one > a; git add a; git -c user.name=Alice -c user.email=alice@example.org commit -qm First")
+    terminal = Terminal(bob)
+    terminal.type("messaging why a:1 --wait=1s; echo status $?")
+    assert terminal.shows("Who is Alice"), terminal.screen
+    terminal.type("alice")
+    assert terminal.shows("status 8"), terminal.screen
+    copy(out, home(bob) / "authors.json")
+
+    bob.cli("grant", "set", "alice", "--ask=request", "--yes")
+    for text in ("Which port?", "Which host?"):
+        alice.run("ask", "bob/cli", text, "--wait=1s")
+    assert until(lambda: len(bob.cli("request", "list")["requests"]) == 2)
+    assert terminal.run(f"messaging answer {bob.cli('request', 'list')['requests'][0]['id']} 8080")[0] == 0
+    assert until(lambda: alice.got("8080"))
+    save_home(bob, [("request.list", {}), ("mail.export", {})], out)
+
+
+def facts(lab: Lab, out: pathlib.Path) -> None:
+    """The facts of a session that has called a tool without the hook before it. It needs 99c3fbd2 or later."""
+    bob = person(lab, "bob")
+    create_team(bob)
+    _, agent = open_agent(bob, "api")
+    agent.tool("inbox")
+    (key,) = session_keys(bob)
+    write(out / "answers.json", {"key": key, "name": "api"})
+    copy_from_home(bob, "harness/guards/*", out)
+
+
+def token(lab: Lab, out: pathlib.Path) -> None:
+    """The token of a host's rendezvous server. It needs 99c3fbd2 or later."""
+    alice = person(lab, "alice", MESSAGING_RENDEZVOUS_TOKEN="made-up-token")
+    create_team(alice)
+    alice.cli("team", "host", "--yes", f"--address=127.0.0.1:{PORT}")
+    with socket.create_server(("127.0.0.1", 8443)):
+        alice.run("team", "host", "--yes", "--rendezvous=https://127.0.0.1:8443")
+    copy(out, home(alice) / "rendezvous.json")
+
+
 def shares(lab: Lab, out: pathlib.Path) -> None:
     """A share for each harness, and a question that one of them failed to answer. It needs c68df36a or later."""
     Lab._begin(lab)
@@ -721,7 +763,7 @@ def scp_rules(lab: Lab, out: pathlib.Path) -> None:
 
 if __name__ == "__main__":
     parts = [team, device, host, chats, snapshot, route, worktree, review, guard, exposure, approvals, shares]
-    parts += [audit, audit_gaps, directory, tau, scp, scp_rules]
+    parts += [answers, facts, token, audit, audit_gaps, directory, tau, scp, scp_rules]
     for part in parts:
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:
             folder = pathlib.Path(sys.argv[1], part.__name__).resolve()

@@ -21,7 +21,7 @@ from support.servers import Postgres, get
 from support.shares import answers, ask, open_shop, share
 
 CLASSICAL = ["22670d1", "797eb4b6", "f5648666"]
-POST_QUANTUM = ["7eabbb7f", "2d18ae39", "c68df36a", "37716577"]
+POST_QUANTUM = ["7eabbb7f", "2d18ae39", "c68df36a", "37716577", "99c3fbd2"]
 # These have no linked chats, and their directories store no post-quantum keys.
 BEFORE_0_4 = [*CLASSICAL, "7eabbb7f", "2d18ae39"]
 
@@ -64,7 +64,7 @@ def test_a_released_asker_gets_an_answer_from_a_share(lab, programs):
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Codex])
-@pytest.mark.parametrize("programs", ["c68df36a", "37716577"], indirect=True)
+@pytest.mark.parametrize("programs", ["c68df36a", "37716577", "99c3fbd2"], indirect=True)
 def test_a_released_share_answers_after_an_upgrade(lab, programs, kind):
     carol = join_carol(lab, programs)
     agent = open_shop(carol, kind)
@@ -403,7 +403,7 @@ def test_a_released_directory_is_upgraded_and_downgraded(programs, kind):
 
 
 @pytest.mark.parametrize("kind", [DirectoryLab, PostgresDirectoryLab])
-@pytest.mark.parametrize("programs", ["c68df36a", "37716577"], indirect=True)
+@pytest.mark.parametrize("programs", ["c68df36a", "37716577", "99c3fbd2"], indirect=True)
 def test_a_released_directory_stays_post_quantum_through_an_upgrade_and_a_downgrade(programs, kind):
     with kind(relay_programs=programs) as lab:
         carol = Person(lab, "carol", programs=programs)

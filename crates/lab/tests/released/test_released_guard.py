@@ -10,7 +10,7 @@ from support.lab import BIN, until
 from support.released import RELEASED
 
 
-@pytest.mark.parametrize("commit", ["7eabbb7f", "2d18ae39", "c68df36a", "37716577"])
+@pytest.mark.parametrize("commit", ["7eabbb7f", "2d18ae39", "c68df36a", "37716577", "99c3fbd2"])
 def test_an_old_server_gets_no_guarded_text_and_doctor_names_it(lab, commit):
     bob = lab.bob
     (agent,) = install(bob, ClaudeCode)

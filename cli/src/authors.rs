@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::scalars::Target;
-use messaging_share::Repository;
 use messaging_transcripts::CommitSummary;
 use messaging_worker::home_file;
+use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::address::person::find_person;

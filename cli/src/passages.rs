@@ -10,11 +10,12 @@ use messaging_harness::caller::may_run_below_harness;
 use messaging_harness::provider::own_variables;
 use messaging_runtime::program::quoted;
 use messaging_runtime::{clock, files};
-use messaging_share::{Repository, ShareHarness};
+use messaging_share::ShareHarness;
 use messaging_transcripts::{
     ConversationQuery, FoundConversation, FoundConversations, MatchBasis, SavedConversation,
     SettingsFolder, Speaker, TranscriptCatalog, find_conversations,
 };
+use messaging_worktree::repository::Repository;
 
 use crate::context::CliContext;
 use crate::error::CliError;

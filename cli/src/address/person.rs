@@ -9,7 +9,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::DirectoryEntry;
-use messaging_share::Repository;
+use messaging_worktree::repository::Repository;
 
 use super::{CliRecipient, check_known};
 use crate::context::{CliContext, DaemonLink};

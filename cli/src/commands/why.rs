@@ -7,10 +7,11 @@ use std::time::Duration;
 use clap_complete::ArgValueCompleter;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files::{self, PathError};
-use messaging_share::{Repository, ShareError};
+use messaging_share::ShareError;
 use messaging_transcripts::{
     CodeChange, CodeReference, CommitSummary, ConversationQuery, LineRange, QuestionWords, blame,
 };
+use messaging_worktree::repository::Repository;
 use serde_json::json;
 
 use super::ask::AskArgs;

@@ -4,10 +4,11 @@
 use std::fs;
 
 use messaging_ipc::shapes::InboxItem;
-use messaging_share::{Repository, ShareError, ShareHarness};
+use messaging_share::{ShareError, ShareHarness};
 use messaging_transcripts::{
     ConversationQuery, LineRange, SettingsFolder, TranscriptCatalog, blame,
 };
+use messaging_worktree::repository::Repository;
 use serde_json::json;
 
 use super::people::wait_for_request;

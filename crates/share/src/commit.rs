@@ -2,14 +2,15 @@
 //! Spec: §11 "Shares"
 
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Seek as _, Write as _};
 use std::process::Stdio;
 
 use messaging_core::secrets;
+use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::encoding::{self, FileEncoding};
-use crate::repository::{Repository, input_file};
 use crate::{ShareError, prefilter, redact};
 
 /// The size above which a file is listed, but neither read nor searched.
@@ -164,4 +165,12 @@ fn visit_blobs<'a>(
         visit(file, &secrets::redact(wanted), encoding);
     }
     Ok(())
+}
+
+/// Returns a file for git's standard input. A pipe would fill up while git waits for its reader.
+fn input_file(text: &str) -> io::Result<File> {
+    let mut file = tempfile::tempfile()?;
+    file.write_all(text.as_bytes())?;
+    file.rewind()?;
+    Ok(file)
 }

@@ -6,11 +6,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::answer::run_harness;
 use crate::process::HarnessLaunch;
-use crate::{MAX_CALLS, Question, Repository, RunnerSettings, ShareError, text};
+use crate::{MAX_CALLS, Question, RunnerSettings, ShareError, text};
 
 /// Where the tools show what is not part of the commit.
 pub(crate) const SOURCES_FOLDER: &str = ".sources/";

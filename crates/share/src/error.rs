@@ -5,6 +5,7 @@ use std::io;
 
 use messaging_harness::provider::ProviderError;
 use messaging_runtime::files::PathError;
+use messaging_worktree::repository::RepositoryError;
 
 use crate::MAX_CALLS;
 
@@ -45,6 +46,17 @@ impl From<io::Error> for ShareError {
 impl From<PathError> for ShareError {
     fn from(error: PathError) -> Self {
         io::Error::from(error).into()
+    }
+}
+
+impl From<RepositoryError> for ShareError {
+    fn from(error: RepositoryError) -> Self {
+        match error {
+            RepositoryError::Git { .. } | RepositoryError::Io(_) => Self::Io(error.to_string()),
+            RepositoryError::NotInRepository(_)
+            | RepositoryError::NoCommit { .. }
+            | RepositoryError::NoProgram { .. } => Self::Invalid(error.to_string()),
+        }
     }
 }
 

@@ -12,9 +12,10 @@ use std::time::{Duration, Instant};
 use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::group::{self, ProcessGroup};
 use messaging_runtime::program;
+use messaging_worktree::repository;
 use serde_json::{Value, json};
 
-use crate::{RunnerSettings, ShareError, environment, repository};
+use crate::{RunnerSettings, ShareError, environment};
 
 /// Shorter than the caller's five minutes, so that the owner still gets the harness's last words.
 const RUN_TIME: Duration = Duration::from_secs(285);

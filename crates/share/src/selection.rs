@@ -7,11 +7,11 @@ use std::path::{Component, Path, PathBuf};
 
 use messaging_runtime::{files, variables};
 use messaging_worktree::git::path_without_checkouts;
+use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::ShareError;
 use crate::commit::SharedCommit;
-use crate::repository::Repository;
 
 /// The committed files that a conversation can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::input;
 use messaging_harness::provider::{ProviderError, ProviderRoute, SettingsReader};
+use messaging_worktree::repository;
 use serde::{Deserialize, Serialize};
 
 use crate::credentials::RequestField;
 use crate::environment::{self, NETWORK, Variables};
-use crate::{ShareError, ShareHarness, SharedFiles, claude_code, codex, redact, repository};
+use crate::{ShareError, ShareHarness, SharedFiles, claude_code, codex, redact};
 
 /// The variables whose values never appear in an answer or an error.
 const SECRET_VARIABLES: &[&str] =

@@ -6,7 +6,8 @@ use std::fs;
 use std::process::Command;
 
 use messaging_runtime::files::IoResultExt as _;
-use messaging_share::{Repository, ShareError};
+use messaging_share::ShareError;
+use messaging_worktree::repository::Repository;
 
 use crate::change::{CodeChange, CommitSummary, MAX_TEXT_BYTES};
 use crate::reference::LineRange;
@@ -50,7 +51,7 @@ pub fn blame(repository: &Repository, asked: &LineRange) -> Result<BlamedLines, 
                 words if words.contains("invalid object name") => ShareError::Io(format!(
                     "{words}. A list such as .git-blame-ignore-revs needs whole ids."
                 )),
-                _ => error,
+                _ => error.into(),
             },
         )?;
     let commits = parse_porcelain(&output);

@@ -11,7 +11,8 @@ use memchr::memmem::Finder;
 use messaging_harness::provider::{HOME, Variables};
 use messaging_harness::setup::SettingsBackup;
 use messaging_runtime::files;
-use messaging_share::{Repository, ShareHarness};
+use messaging_share::ShareHarness;
+use messaging_worktree::repository::Repository;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::time::Ms;
-use messaging_share::{Repository, ShareError};
+use messaging_share::ShareError;
+use messaging_worktree::repository::Repository;
 
 use crate::reference::LineRange;
 
@@ -108,7 +109,8 @@ impl CommitSummary {
             "--no-textconv",
             "--ignore-submodules",
         ];
-        repository.read_start(&[&flags[..], &[base, &self.id, "--"]].concat(), MAX_TEXT_BYTES)
+        Ok(repository
+            .read_start(&[&flags[..], &[base, &self.id, "--"]].concat(), MAX_TEXT_BYTES)?)
     }
 }
 

@@ -7,7 +7,8 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use messaging_core::time::Ms;
-use messaging_share::{Repository, ShareError};
+use messaging_share::ShareError;
+use messaging_worktree::repository::Repository;
 use serde::Serialize;
 
 use crate::catalog::{SavedConversation, TranscriptCatalog};

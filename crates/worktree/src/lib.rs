@@ -16,6 +16,7 @@ mod merge;
 mod push;
 mod records;
 mod remove;
+pub mod repository;
 mod worktrees;
 
 use std::collections::BTreeMap;

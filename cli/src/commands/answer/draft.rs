@@ -14,8 +14,9 @@ use messaging_harness::provider::window::WindowProvider;
 use messaging_harness::provider::{Variables, own_variables};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
-use messaging_share::{DraftSources, Repository, RunnerSettings, SharedFiles};
+use messaging_share::{DraftSources, RunnerSettings, SharedFiles};
 use messaging_transcripts::FoundConversation;
+use messaging_worktree::repository::Repository;
 use tokio::io::AsyncWriteExt as _;
 
 use super::question::WaitingQuestion;

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
-use messaging_share::Repository;
 use messaging_transcripts::{
     CodeChange, CodeReference, CommitSummary, ConversationQuery, QuestionWords,
 };
+use messaging_worktree::repository::Repository;
 
 use super::question::WaitingQuestion;
 use crate::context::CliContext;

@@ -4,8 +4,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use messaging_share::ShareError;
 use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
-use messaging_share::{Repository, ShareError};
+use messaging_worktree::repository::Repository;
 use serde_json::{Value, json};
 
 use super::{claude, claude_call, codex, codex_call, codex_item, to_lines, with};

@@ -1,22 +1,20 @@
 //! Runs git's read-only plumbing, and finds programs outside the repository.
-//! Spec: §11 "Shares"
+//! Spec: §11 "Shares", §11 "Answers"
 
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
-use std::io::Read as _;
-use std::io::{self, Seek as _, Write as _};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 
-use messaging_runtime::files::{self, IoResultExt as _};
+use messaging_runtime::files::{self, IoResultExt as _, PathError};
 use messaging_runtime::program;
-use messaging_worktree::git::{self, GitRunner};
 use serde::{Deserialize, Serialize};
 
-use crate::{ShareError, text};
+use crate::git::{self, GitRunner};
 
+/// How much of git's error is kept.
+const ERROR_CHARS: usize = 300;
 /// Keeps git from mapping whole pack files into memory.
 const MEMORY_LIMITS: [&str; 3] =
     ["core.packedGitWindowSize=8m", "core.packedGitLimit=128m", "core.deltaBaseCacheLimit=64m"];
@@ -32,24 +30,65 @@ pub struct Repository {
     is_isolated: bool,
 }
 
+/// Why a repository cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub enum RepositoryError {
+    /// No checkout has this folder.
+    #[error("{} is not in a git repository.", .0.display())]
+    NotInRepository(PathBuf),
+    /// The name is not that of a commit.
+    #[error("{} has no commit at {name:?}.", root.display())]
+    NoCommit {
+        /// The checkout.
+        root: PathBuf,
+        /// The name, as it was given.
+        name: String,
+    },
+    /// A program is missing, or only in a folder that an agent can write.
+    #[error("Cannot find the program {name} on your PATH, outside {}.", root.display())]
+    NoProgram {
+        /// The checkout.
+        root: PathBuf,
+        /// The program's name.
+        name: String,
+    },
+    /// Git failed.
+    #[error("Git cannot read {}: {words}", root.display())]
+    Git {
+        /// The checkout.
+        root: PathBuf,
+        /// The start of git's own message.
+        words: String,
+    },
+    /// A file or a process failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+impl From<PathError> for RepositoryError {
+    fn from(error: PathError) -> Self {
+        Self::Io(error.into())
+    }
+}
+
 impl Repository {
-    pub(crate) fn open(root: &Path, search_path: &OsStr) -> Result<Self, ShareError> {
+    /// Opens the checkout at `root`, with the git in `search_path`.
+    pub fn open(root: &Path, search_path: &OsStr) -> Result<Self, RepositoryError> {
         let root = files::real_folder(root)?;
         let git = find_program("git", search_path, &root)?;
         Ok(Self { root, git, root_commit: OnceLock::new(), is_isolated: false })
     }
 
     /// Opens a checkout with the git in `search_path`, and without the person's own git settings.
-    pub fn isolated(root: &Path, search_path: &OsStr) -> Result<Self, ShareError> {
+    pub fn isolated(root: &Path, search_path: &OsStr) -> Result<Self, RepositoryError> {
         Ok(Self { is_isolated: true, ..Self::open(root, search_path)? })
     }
 
     /// Opens the checkout that has a folder.
-    pub fn containing(folder: &Path) -> Result<Self, ShareError> {
+    pub fn containing(folder: &Path) -> Result<Self, RepositoryError> {
         let folder = files::real_folder(folder)?;
-        let root = Self::root_of(&folder).ok_or_else(|| {
-            ShareError::Invalid(format!("{} is not in a git repository.", folder.display()))
-        })?;
+        let root = Self::root_of(&folder)
+            .ok_or_else(|| RepositoryError::NotInRepository(folder.clone()))?;
         Self::open(root, &git::path_without_checkouts())
     }
 
@@ -92,7 +131,7 @@ impl Repository {
     }
 
     /// Runs git, and returns at most `bytes` of its output.
-    pub fn read_start(&self, args: &[&str], bytes: u64) -> Result<String, ShareError> {
+    pub fn read_start(&self, args: &[&str], bytes: u64) -> Result<String, RepositoryError> {
         let (reader, writer) = io::pipe()?;
         let mut git = self
             .command(args)?
@@ -112,7 +151,7 @@ impl Repository {
     }
 
     /// Prepares a command that runs no hook and fetches nothing.
-    pub fn command(&self, args: &[&str]) -> Result<Command, ShareError> {
+    pub fn command(&self, args: &[&str]) -> Result<Command, RepositoryError> {
         let limits = MEMORY_LIMITS.iter().flat_map(|limit| ["-c", limit]);
         let mut command = GitRunner::at(&self.root).offline().command_of(&self.git, limits)?;
         command.envs(self.is_isolated.then_some(("GIT_CONFIG_GLOBAL", "/dev/null")));
@@ -122,42 +161,40 @@ impl Repository {
     }
 
     /// Runs git, and returns its output without the last line break.
-    pub fn run(&self, args: &[&str]) -> Result<String, ShareError> {
+    pub fn run(&self, args: &[&str]) -> Result<String, RepositoryError> {
         self.output_of(&mut self.command(args)?)
     }
 
     /// Runs a prepared command, and returns its output without the last line break.
-    pub fn output_of(&self, command: &mut Command) -> Result<String, ShareError> {
+    pub fn output_of(&self, command: &mut Command) -> Result<String, RepositoryError> {
         let output = command.output().with_path("run", &self.git)?;
         if !output.status.success() {
-            let words = text::shorten(String::from_utf8_lossy(&output.stderr).trim(), 300);
-            return Err(ShareError::Io(format!(
-                "Git cannot read {}: {words}",
-                self.root.display()
-            )));
+            let words = String::from_utf8_lossy(&output.stderr);
+            let words = words.trim().chars().take(ERROR_CHARS).collect();
+            return Err(RepositoryError::Git { root: self.root.clone(), words });
         }
         Ok(String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').to_owned())
     }
 
     /// Returns the current branch, or the commit if there is no branch.
-    pub(crate) fn current_ref(&self) -> Result<String, ShareError> {
+    pub fn current_ref(&self) -> Result<String, RepositoryError> {
         self.run(&["symbolic-ref", "--quiet", "HEAD"]).or_else(|_| self.resolve("HEAD"))
     }
 
     /// Returns a branch's full name, so that no tag can take its place. Any other name stays.
-    pub(crate) fn full_ref(&self, name: &str) -> String {
+    pub fn full_ref(&self, name: &str) -> String {
         let branch = format!("refs/heads/{name}");
         if name != "HEAD" && self.resolve(&branch).is_ok() { branch } else { name.to_owned() }
     }
 
     /// Returns the real path of the folder with the objects and branches.
-    pub(crate) fn git_folder(&self) -> Result<String, ShareError> {
+    pub fn git_folder(&self) -> Result<String, RepositoryError> {
         let folder = self.root.join(self.run(&["rev-parse", "--git-common-dir"])?);
         Ok(files::real_folder(&folder)?.to_string_lossy().into_owned())
     }
 
     /// Counts the fetched commits that a branch lacks. Without an upstream, its namesake at `origin` counts.
-    pub(crate) fn count_behind(&self, git_ref: &str, id: &str) -> Option<usize> {
+    pub fn count_behind(&self, git_ref: &str, id: &str) -> Option<usize> {
         let branch = if git_ref == "HEAD" { self.current_ref().ok()? } else { git_ref.to_owned() };
         let name = branch.strip_prefix("refs/heads/")?;
         let mut upstream = self.run(&["for-each-ref", "--format=%(upstream)", &branch]).ok()?;
@@ -169,7 +206,7 @@ impl Repository {
     }
 
     /// Returns a commit's id.
-    pub fn resolve(&self, git_ref: &str) -> Result<String, ShareError> {
+    pub fn resolve(&self, git_ref: &str) -> Result<String, RepositoryError> {
         let id = match git_ref.starts_with("refs/heads/") {
             true => self.run(&["show-ref", "--verify", "--hash", git_ref]),
             false => self.run(&[
@@ -181,29 +218,21 @@ impl Repository {
             ]),
         };
 
-        id.ok().filter(|id| git::is_object_id(id)).ok_or_else(|| {
-            ShareError::Invalid(format!("{} has no commit at {git_ref:?}.", self.root.display()))
+        id.ok().filter(|id| git::is_object_id(id)).ok_or_else(|| RepositoryError::NoCommit {
+            root: self.root.clone(),
+            name: git_ref.to_owned(),
         })
     }
 }
 
-/// Returns a file for git's standard input. A pipe would fill up while git waits for its reader.
-pub(crate) fn input_file(text: &str) -> io::Result<File> {
-    let mut file = tempfile::tempfile()?;
-    file.write_all(text.as_bytes())?;
-    file.rewind()?;
-    Ok(file)
-}
-
 /// Whether a path is in the repository or a worker's worktree, or links there.
-pub(crate) fn is_agent_writable(path: &Path, root: &Path) -> bool {
-    let is_inside =
-        |path: &Path| path.starts_with(root) || messaging_worktree::is_among_worktrees(path);
+pub fn is_agent_writable(path: &Path, root: &Path) -> bool {
+    let is_inside = |path: &Path| path.starts_with(root) || crate::is_among_worktrees(path);
     path.ancestors().any(|ancestor| is_inside(&files::destination(ancestor)))
 }
 
 /// Removes the folders of a `PATH` that are relative, or that an agent can write.
-pub(crate) fn trusted_path(search_path: &OsStr, root: &Path) -> OsString {
+pub fn trusted_path(search_path: &OsStr, root: &Path) -> OsString {
     let search_path = git::trusted_folders(search_path);
     let folders =
         std::env::split_paths(&search_path).filter(|folder| !is_agent_writable(folder, root));
@@ -211,16 +240,12 @@ pub(crate) fn trusted_path(search_path: &OsStr, root: &Path) -> OsString {
 }
 
 /// Finds a program. Links stay unresolved, so that the path survives an upgrade.
-pub(crate) fn find_program(
+pub fn find_program(
     name: &str,
     search_path: &OsStr,
     root: &Path,
-) -> Result<PathBuf, ShareError> {
+) -> Result<PathBuf, RepositoryError> {
     let file = program::find_in(&trusted_path(search_path, root), name.as_ref(), Path::new("/"));
-    file.filter(|file| !is_agent_writable(file, root)).ok_or_else(|| {
-        ShareError::Invalid(format!(
-            "Cannot find the program {name} on your PATH, outside {}.",
-            root.display()
-        ))
-    })
+    file.filter(|file| !is_agent_writable(file, root))
+        .ok_or_else(|| RepositoryError::NoProgram { root: root.to_owned(), name: name.to_owned() })
 }

@@ -1,0 +1,192 @@
+//! Works out which code a person means: a line, a range, a file, a commit, several commits, or a link to one of them.
+//! Spec: §11 "Answers"
+
+mod lines;
+mod link;
+
+use std::fmt;
+use std::path::{MAIN_SEPARATOR, Path};
+
+use messaging_core::input;
+use messaging_runtime::files;
+use messaging_worktree::repository::Repository;
+
+use self::link::ParsedLink;
+use crate::error::PlaceError;
+use crate::reference::LineRange;
+
+/// A longer text is no path and no link.
+const MAX_PLACE_BYTES: usize = 4_096;
+
+/// A place in a repository.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum CodePlace {
+    /// A file, or lines of it.
+    File(FilePlace),
+    /// The commit with this id.
+    Commit(String),
+    /// The commits of `base..tip`.
+    Commits {
+        /// The id of the commit that has none of them.
+        base: String,
+        /// The id of the commit that has all of them.
+        tip: String,
+    },
+}
+
+/// A file, or lines of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FilePlace {
+    /// The id of the commit in which to read it, or `None` for the checkout.
+    pub commit: Option<String>,
+    /// Its path from the repository's root.
+    pub path: String,
+    /// The first and the last line, or `None` for all.
+    pub lines: Option<(usize, usize)>,
+}
+
+impl CodePlace {
+    /// Finds a place as it was typed in `folder`, and its repository. No forge is contacted.
+    pub fn find(typed: &str, folder: &Path) -> Result<(Repository, Self), PlaceError> {
+        let typed = input::value(typed);
+        if typed.is_empty() {
+            return Err(PlaceError::Empty);
+        }
+        if typed.len() > MAX_PLACE_BYTES {
+            return Err(PlaceError::Unknown(typed.chars().take(40).chain(['…']).collect()));
+        }
+
+        match ParsedLink::parse(typed) {
+            Some(ParsedLink::Local(path)) => find_file_place(&path, folder),
+            Some(ParsedLink::Forge(link)) => {
+                let repository = Repository::containing(folder)?;
+                let place = link.find(&repository)?;
+                Ok((repository, place))
+            }
+            None => {
+                // A name without a line number is first tried as a commit, as in `git show`.
+                if lines::split(typed).is_empty()
+                    && let Ok(repository) = Repository::containing(folder)
+                    && let Some(place) = find_commits(&repository, typed)
+                {
+                    return Ok((repository, place));
+                }
+                find_file_place(typed, folder)
+            }
+        }
+    }
+}
+
+/// Reads a commit's name, `A..B` or `A...B`.
+fn find_commits(repository: &Repository, typed: &str) -> Option<CodePlace> {
+    let Some((base, tip)) = typed.split_once("...").or(typed.split_once("..")) else {
+        return repository.resolve(typed).ok().map(CodePlace::Commit);
+    };
+    let resolve =
+        |name: &str| resolve_name(repository, if name.is_empty() { "HEAD" } else { name });
+    Some(CodePlace::Commits { base: resolve(base)?, tip: resolve(tip)? })
+}
+
+/// Finds a commit, also if only `origin` has the branch.
+fn resolve_name(repository: &Repository, name: &str) -> Option<String> {
+    repository.resolve(name).or_else(|_| repository.resolve(&format!("origin/{name}"))).ok()
+}
+
+fn find_file_place(typed: &str, folder: &Path) -> Result<(Repository, CodePlace), PlaceError> {
+    let mut readings: Vec<_> =
+        lines::split(typed).into_iter().map(|(name, lines)| (name, Some(lines))).collect();
+    readings.push((typed, None));
+    for (name, lines) in &readings {
+        if let Some((repository, commit, path)) = find_file(name, folder)? {
+            return Ok((repository, CodePlace::File(FilePlace { commit, path, lines: *lines })));
+        }
+    }
+
+    let repository = Repository::containing(folder)?;
+    // A commit's name can end like a line number, as in `HEAD@{10:30}`.
+    if let Some(place) = find_commits(&repository, typed) {
+        return Ok((repository, place));
+    }
+    if let Some((name, after)) = typed.rsplit_once([':', '#'])
+        && find_file(name, folder)?.is_some()
+    {
+        return Err(PlaceError::NotALine { path: name.to_owned(), typed: after.to_owned() });
+    }
+    Err(PlaceError::Unknown(readings[0].0.to_owned()))
+}
+
+/// Returns a file's repository, its commit if the name has one, and its path from the root.
+fn find_file(
+    name: &str,
+    folder: &Path,
+) -> Result<Option<(Repository, Option<String>, String)>, PlaceError> {
+    // An agent's prompt puts `@` before a path, and a diff puts `a/` or `b/`.
+    let with_slashes = name.replace('\\', "/");
+    let unprefixed = ["@", "a/", "b/"].iter().filter_map(|start| with_slashes.strip_prefix(start));
+    let names: Vec<_> = [name, &with_slashes].into_iter().chain(unprefixed).collect();
+    let root = Repository::root_of(folder).unwrap_or(folder);
+    let in_home = name.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));
+    let mut paths =
+        names.iter().flat_map(|name| [folder.join(name), root.join(name)]).chain(in_home);
+    if let Some(file) = paths.find_map(|path| files::real(path).ok()) {
+        let repository =
+            Repository::containing(if file.is_dir() { &file } else { files::folder_of(&file) })?;
+        let path = file.strip_prefix(repository.root()).unwrap_or(&file).to_string_lossy();
+        let path = if path.is_empty() { ".".to_owned() } else { path.replace(MAIN_SEPARATOR, "/") };
+        return Ok(Some((repository, None, path)));
+    }
+
+    let Ok(repository) = Repository::containing(folder) else { return Ok(None) };
+    // `git grep` prints COMMIT:FILE.
+    if let Some((commit, path)) = name.split_once(':')
+        && let Ok(id) = repository.resolve(commit)
+        && has_file(&repository, &id, path)
+    {
+        return Ok(Some((repository, Some(id), path.to_owned())));
+    }
+    Ok(find_by_end(&repository, &names)?.map(|path| (repository, None, path)))
+}
+
+/// Finds the only file whose path ends with one of the names.
+fn find_by_end(repository: &Repository, names: &[&str]) -> Result<Option<String>, PlaceError> {
+    let listed =
+        repository.run(&["ls-files", "-z", "--cached", "--others", "--exclude-standard"])?;
+    for name in names.iter().filter(|name| !name.is_empty()) {
+        let is_meant =
+            |path: &&str| Path::new(path).ends_with(name) && repository.root().join(path).exists();
+        let mut paths: Vec<_> =
+            listed.split_terminator('\0').filter(is_meant).map(str::to_owned).collect();
+        paths.dedup();
+        if paths.len() > 1 {
+            return Err(PlaceError::Ambiguous { name: (*name).to_owned(), paths });
+        }
+        if !paths.is_empty() {
+            return Ok(paths.pop());
+        }
+    }
+    Ok(None)
+}
+
+fn has_file(repository: &Repository, commit: &str, path: &str) -> bool {
+    let kind = repository.run(&["cat-file", "-t", &format!("{commit}:{path}")]);
+    kind.is_ok_and(|kind| kind == "blob")
+}
+
+/// Writes a place so that [`CodePlace::find`] reads it again.
+impl fmt::Display for CodePlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Commit(id) => write!(f, "{id:.10}"),
+            Self::Commits { base, tip } => write!(f, "{base:.10}..{tip:.10}"),
+            Self::File(FilePlace { commit, path, lines }) => {
+                if let Some(id) = commit {
+                    write!(f, "{id:.10}:")?;
+                }
+                match *lines {
+                    Some((first, last)) => LineRange { path: path.clone(), first, last }.fmt(f),
+                    None => f.write_str(path),
+                }
+            }
+        }
+    }
+}

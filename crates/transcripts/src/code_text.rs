@@ -1,0 +1,144 @@
+//! Compares code without regard to its layout.
+//! Spec: §11 "Answers"
+//!
+//! A formatter changes spaces, line breaks, quotes, commas and semicolons. So a [`CodeText`] joins lines without those,
+//! and remembers where each line began. `f(a, 'b')` then equals the four lines `f(`, `a,`, `"b",` and `)`, but `a > b` still
+//! differs from `a >= b`, and `MAX = 200` from `MAX = 2000`.
+
+use std::ops::Range;
+
+use memchr::memmem;
+
+/// A text with fewer letters and digits could be anybody's.
+pub(crate) const DISTINCTIVE_CHARS: usize = 12;
+/// How many lines on each side can help to identify a line.
+const NEIGHBOURS: usize = 3;
+/// How far two texts are compared on each side of a line.
+const COMPARED_BYTES: usize = 600;
+
+/// Lines without their layout.
+#[derive(Debug)]
+pub(crate) struct CodeText {
+    text: String,
+    /// Where each line starts, and where the last one ends.
+    starts: Vec<usize>,
+}
+
+/// A place where another text has a line.
+pub(crate) struct LineMatch<'a> {
+    /// The other text's lines that hold it.
+    pub(crate) lines: Range<usize>,
+    /// The line, with the neighbours that both texts have.
+    pub(crate) shared: &'a str,
+}
+
+impl CodeText {
+    pub(crate) fn of<'a>(lines: impl IntoIterator<Item = &'a str>) -> Self {
+        let mut text = String::new();
+        let mut starts = vec![0];
+        for line in lines {
+            text.extend(significant_characters(line));
+            starts.push(text.len());
+        }
+        Self { text, starts }
+    }
+
+    pub(crate) const fn byte_count(&self) -> usize {
+        self.text.len()
+    }
+
+    /// Returns a line without its layout. Lines count from 0.
+    pub(crate) fn line(&self, index: usize) -> &str {
+        match self.starts.get(index..index.saturating_add(2)) {
+            Some(&[start, end]) => &self.text[start..end],
+            _ => "",
+        }
+    }
+
+    /// Finds a line in another text, also where that has wrapped it differently. A blank line is found nowhere.
+    pub(crate) fn find_line<'a>(&'a self, index: usize, other: &Self) -> Vec<LineMatch<'a>> {
+        let line = self.line(index);
+        if line.is_empty() {
+            return Vec::new();
+        }
+        memmem::find_iter(other.text.as_bytes(), line)
+            .filter_map(|position| self.match_at(index, other, position))
+            .collect()
+    }
+
+    /// Extends a match on both sides, to where both texts have a line break.
+    fn match_at(&self, index: usize, other: &Self, position: usize) -> Option<LineMatch<'_>> {
+        let start = self.starts[index];
+        let end = self.starts[index + 1];
+        let other_end = position + (end - start);
+        let (own_before, own_after) = self.around(start..end);
+        let (other_before, other_after) = other.around(position..other_end);
+        let before = count_equal(own_before.iter().rev(), other_before.iter().rev());
+        let after = count_equal(own_after.iter(), other_after.iter());
+
+        let earlier = self.starts[..=index].iter().rev().map(|earlier| start - earlier);
+        let later = self.starts[index + 1..].iter().map(|later| later - end);
+        let left = shared_extent(earlier, before, |bytes| other.has_break_at(position - bytes))?;
+        let right = shared_extent(later, after, |bytes| other.has_break_at(other_end + bytes))?;
+
+        let line_at = |byte| other.starts.partition_point(|start| *start <= byte) - 1;
+        Some(LineMatch {
+            lines: line_at(position)..line_at(other_end - 1) + 1,
+            shared: &self.text[start - left..end + right],
+        })
+    }
+
+    /// Counts how often it has a text as whole lines.
+    pub(crate) fn count(&self, text: &str) -> usize {
+        memmem::find_iter(self.text.as_bytes(), text)
+            .filter(|start| self.has_break_at(*start) && self.has_break_at(start + text.len()))
+            .count()
+    }
+
+    fn around(&self, range: Range<usize>) -> (&[u8], &[u8]) {
+        (&self.text.as_bytes()[..range.start], &self.text.as_bytes()[range.end..])
+    }
+
+    fn has_break_at(&self, byte: usize) -> bool {
+        self.starts.binary_search(&byte).is_ok()
+    }
+}
+
+/// Returns a line without its layout.
+pub(crate) fn without_layout(line: &str) -> String {
+    significant_characters(line).collect()
+}
+
+pub(crate) fn count_alphanumeric(text: &str) -> usize {
+    text.chars().filter(|character| character.is_alphanumeric()).count()
+}
+
+pub(crate) fn is_distinctive(text: &str) -> bool {
+    count_alphanumeric(text) >= DISTINCTIVE_CHARS
+}
+
+fn significant_characters(line: &str) -> impl Iterator<Item = char> {
+    line.chars()
+        .filter(|character| {
+            !character.is_whitespace() && !matches!(character, ',' | ';' | '\u{feff}')
+        })
+        .map(|character| if character == '\'' { '"' } else { character })
+}
+
+fn count_equal<'a>(
+    one: impl Iterator<Item = &'a u8>,
+    other: impl Iterator<Item = &'a u8>,
+) -> usize {
+    one.zip(other).take(COMPARED_BYTES).take_while(|(one, other)| one == other).count()
+}
+
+/// Returns how many bytes on one side of a line are whole lines in both texts. `breaks` has the distances to the own line breaks.
+fn shared_extent(
+    breaks: impl Iterator<Item = usize>,
+    equal_bytes: usize,
+    is_shared: impl Fn(usize) -> bool,
+) -> Option<usize> {
+    let mut breaks = breaks.take_while(|bytes| *bytes <= equal_bytes);
+    let nearest = breaks.find(|bytes| is_shared(*bytes))?;
+    Some(breaks.take(NEIGHBOURS).filter(|bytes| is_shared(*bytes)).last().unwrap_or(nearest))
+}

@@ -1,0 +1,90 @@
+//! Finds where a commit removed a line that it also added, which means that it moved or reformatted the line.
+//! Spec: §11 "Answers"
+
+use std::collections::BTreeMap;
+
+use crate::change::ChangedLine;
+use crate::code_text::{CodeText, count_alphanumeric};
+use crate::contents::CommitDiff;
+use crate::diff::{DiffLine, FileDiff, LineKind, of_kind};
+
+/// How many letters and digits must have moved together, as in `git blame -M` and `-C`.
+const MOVED_CHARS: usize = 20;
+const MOVED_CHARS_BETWEEN_FILES: usize = 40;
+/// How many bytes are searched for one file's lines, which takes about a second.
+const MAX_SEARCHED_BYTES: usize = 2_000_000_000;
+/// Stands between two runs, so that no match reaches from one into the next.
+const SEPARATOR: &str = "\0";
+
+/// All lines that a commit removed.
+pub(super) struct RemovedLines<'a> {
+    diff: &'a CommitDiff,
+    text: CodeText,
+    /// The file, run and old number of each line of that text.
+    places: Vec<(&'a FileDiff, &'a [DiffLine], usize)>,
+}
+
+impl<'a> RemovedLines<'a> {
+    pub(super) fn of(diff: &'a CommitDiff) -> Self {
+        let mut texts = Vec::new();
+        let mut places = Vec::new();
+        for file in &diff.files {
+            for run in file.runs() {
+                for line in of_kind(run, LineKind::Removed) {
+                    texts.push(line.text.as_str());
+                    places.push((file, run, line.old_number));
+                }
+                texts.push(SEPARATOR);
+                places.push((file, run, 0));
+            }
+        }
+        Self { diff, text: CodeText::of(texts), places }
+    }
+
+    /// Returns the lines of `path` that were there before, by their old path and with their old numbers.
+    pub(super) fn find_origins(
+        &self,
+        path: &str,
+        lines: &[ChangedLine],
+    ) -> BTreeMap<String, Vec<ChangedLine>> {
+        let mut origins = BTreeMap::<_, Vec<_>>::new();
+        let Some(file) = self.diff.file(path) else { return origins };
+        let mut by_number = BTreeMap::<_, Vec<_>>::new();
+        for line in lines.iter().take(MAX_SEARCHED_BYTES / self.text.byte_count().max(1)) {
+            by_number.entry(line.number).or_default().push(line);
+        }
+
+        for run in file.runs() {
+            let added = CodeText::of(of_kind(run, LineKind::Added).map(|line| line.text.as_str()));
+            for (index, added_line) in of_kind(run, LineKind::Added).enumerate() {
+                let Some(lines) = by_number.get(&added_line.number) else { continue };
+                for (old_file, _, number) in self.find_origin(file, run, &added, index) {
+                    let moved =
+                        lines.iter().map(|line| ChangedLine { number: *number, ..(*line).clone() });
+                    origins.entry(old_file.old_path.clone()).or_default().extend(moved);
+                }
+            }
+        }
+        origins
+    }
+
+    /// Returns the removed lines that one added line of a run was made from.
+    fn find_origin(
+        &self,
+        file: &FileDiff,
+        run: &[DiffLine],
+        added: &CodeText,
+        index: usize,
+    ) -> &[(&'a FileDiff, &'a [DiffLine], usize)] {
+        let candidates = added.find_line(index, &self.text).into_iter().filter_map(|found| {
+            let (old_file, old_run, _) = self.places[found.lines.start];
+            let is_in_place = std::ptr::eq(old_run, run);
+            let needed =
+                if old_file.path == file.path { MOVED_CHARS } else { MOVED_CHARS_BETWEEN_FILES };
+            let chars = count_alphanumeric(found.shared);
+            (is_in_place || chars >= needed).then_some((is_in_place, chars, found.lines))
+        });
+        let best = candidates.max_by_key(|(is_in_place, chars, _)| (*is_in_place, *chars));
+        best.map_or(&[], |(.., lines)| &self.places[lines])
+    }
+}

@@ -1,0 +1,128 @@
+//! An agent's change of one file, in whatever form its harness has recorded it.
+//! Spec: §11 "Answers"
+
+mod script;
+mod shell;
+mod shell_words;
+
+pub(crate) use self::shell::{edits_of_command, runs_git_commit};
+use crate::code_text::without_layout;
+use crate::diff::DiffHunk;
+
+/// A change of one file. Its text serves only the matching, and is never shown.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FileEdit {
+    /// It may be relative to the conversation's folder.
+    pub(crate) path: String,
+    pub(crate) hunks: Vec<DiffHunk>,
+    /// The changes within a line, where the record lacks the rest of that line.
+    pub(crate) replacements: Vec<TextReplacement>,
+}
+
+/// A part of a line, and what took its place. Both are without layout.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TextReplacement {
+    pub(crate) old: String,
+    pub(crate) new: String,
+}
+
+impl FileEdit {
+    pub(crate) fn of_hunks(path: &str, hunks: Vec<DiffHunk>) -> Self {
+        Self { path: path.to_owned(), hunks, replacements: Vec::new() }
+    }
+
+    pub(crate) fn writing(path: &str, text: &str) -> Self {
+        Self::of_hunks(path, vec![DiffHunk::replacing("", text)])
+    }
+
+    /// Describes the replacement of a text that may start and end in the middle of a line.
+    pub(crate) fn replacing_part(path: &str, old: &str, new: &str) -> Self {
+        let ends =
+            [(old.lines().next(), new.lines().next()), (old.lines().last(), new.lines().last())];
+        let mut replacements: Vec<_> = ends
+            .into_iter()
+            .filter_map(|(old, new)| TextReplacement::new(old?, new.unwrap_or_default()))
+            .collect();
+        replacements.dedup();
+        Self { replacements, ..Self::of_hunks(path, vec![DiffHunk::replacing(old, new)]) }
+    }
+
+    /// Describes a cell in both forms that a notebook's JSON can give it: as a list of lines, and as one text.
+    pub(crate) fn of_notebook_cell(path: &str, old: &str, new: &str) -> Self {
+        let quote = |text: &str| serde_json::Value::from(text).to_string();
+        let as_list =
+            |source: &str| source.split_inclusive('\n').map(quote).collect::<Vec<_>>().join("\n");
+        let as_text = |source: &str| format!("\"source\": {}", quote(source));
+        let hunks = vec![
+            DiffHunk::replacing(&as_list(old), &as_list(new)),
+            DiffHunk::replacing(&as_text(old), &as_text(new)),
+        ];
+        Self::of_hunks(path, hunks)
+    }
+
+    /// Reads the format of Codex's `apply_patch`.
+    pub(crate) fn parse_codex_patch(patch: &str) -> Vec<Self> {
+        let mut files = Vec::<(&str, Vec<&str>)>::new();
+        for line in patch.lines() {
+            let header = line.strip_prefix("*** ").and_then(|header| header.split_once(": "));
+            match (header, files.last_mut()) {
+                (Some(("Move to", new_path)), Some((path, _))) => *path = new_path,
+                (Some((_, path)), _) => files.push((path, Vec::new())),
+                (None, Some((_, lines))) => lines.push(line),
+                (None, None) => {}
+            }
+        }
+        files
+            .into_iter()
+            .map(|(path, lines)| Self::of_hunks(path, DiffHunk::parse_all(lines)))
+            .collect()
+    }
+}
+
+impl TextReplacement {
+    /// Returns `None` if it changes only the layout.
+    pub(crate) fn new(old: &str, new: &str) -> Option<Self> {
+        let replacement = Self { old: without_layout(old), new: without_layout(new) };
+        (replacement.old != replacement.new).then_some(replacement)
+    }
+
+    /// Returns what it makes of a line without layout, if it changes that.
+    pub(crate) fn apply_to(&self, line: &str) -> Option<String> {
+        (!self.old.is_empty() && line.contains(&self.old))
+            .then(|| line.replace(&self.old, &self.new))
+    }
+
+    /// Whether it can have turned one line into another. Both are without layout.
+    pub(crate) fn explains(&self, old_line: &str, new_line: &str) -> bool {
+        // A pattern such as `.*` has no fixed text, so the new text must be the whole line.
+        if self.old.is_empty() {
+            return new_line == self.new;
+        }
+
+        // Another edit may have changed the rest of the line. Then the new text must be whole, because `200` is not `2000`.
+        let count = |line: &str, text: &str| line.matches(text).count();
+        let is_exact = || {
+            old_line.replace(&self.old, &self.new) == new_line
+                || old_line.replacen(&self.old, &self.new, 1) == new_line
+        };
+        let is_gained = || {
+            !self.new.is_empty()
+                && has_whole_words(new_line, &self.new)
+                && count(new_line, &self.new) > count(old_line, &self.new)
+        };
+        old_line.contains(&self.old) && (is_exact() || is_gained())
+    }
+}
+
+/// Whether a line has a text that neither starts nor ends within a number or a word.
+fn has_whole_words(line: &str, text: &str) -> bool {
+    let is_joined = |before: &str, after: &str| {
+        [char::is_numeric, char::is_alphabetic]
+            .iter()
+            .any(|kind| before.ends_with(kind) && after.starts_with(kind))
+    };
+    let mut starts = line.match_indices(text).map(|(start, _)| start);
+    starts.any(|start| {
+        !is_joined(&line[..start], text) && !is_joined(text, &line[start + text.len()..])
+    })
+}

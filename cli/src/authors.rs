@@ -25,6 +25,39 @@ struct AuthorsFile {
     authors: BTreeMap<String, PersonId>,
 }
 
+/// The person's name and address in git, as they have set them and after `.mailmap`.
+#[derive(Debug, Default)]
+pub(crate) struct GitIdentity {
+    names: Vec<String>,
+    emails: Vec<String>,
+}
+
+impl GitIdentity {
+    pub(crate) fn of(repository: &Repository) -> Self {
+        let setting = |key| repository.run(&["config", key]).unwrap_or_default();
+        let name = setting("user.name");
+        let email = setting("user.email");
+        let mapped = repository.run(&["check-mailmap", "--", &format!("{name} <{email}>")]);
+        let mapped = mapped.unwrap_or_default();
+        let (mapped_name, mapped_email) =
+            mapped.trim_end_matches('>').split_once('<').unwrap_or_default();
+        Self {
+            names: vec![name, mapped_name.trim().to_owned()],
+            emails: vec![email, mapped_email.to_owned()],
+        }
+    }
+
+    /// The name is enough, because a forge may squash a change under another of the person's addresses.
+    pub(crate) fn is_author_of(&self, commit: &CommitSummary) -> bool {
+        let has = |own: &[String], value: &str| {
+            !value.is_empty() && own.iter().any(|own| own.eq_ignore_ascii_case(value))
+        };
+        has(&self.emails, &commit.email)
+            || has(&self.emails, &commit.recorded_email)
+            || has(&self.names, &commit.author)
+    }
+}
+
 /// Returns the colleague who made a commit, or `None` for the person. It asks once about an unknown author. `typed` overrides all that.
 pub(crate) async fn find_colleague(
     context: &CliContext,
@@ -32,12 +65,7 @@ pub(crate) async fn find_colleague(
     commit: &CommitSummary,
     typed: Option<CliRecipient>,
 ) -> Result<Option<PersonId>, CliError> {
-    let is_set_to = |key, value: &str| {
-        repository.run(&["config", key]).is_ok_and(|own| own.eq_ignore_ascii_case(value))
-    };
-    // A forge may squash a change under another of the person's addresses.
-    let is_own =
-        || is_set_to("user.email", &commit.email) || is_set_to("user.name", &commit.author);
+    let is_own = || GitIdentity::of(repository).is_author_of(commit);
     if typed.as_ref().map_or_else(is_own, |typed| *typed == CliRecipient::Me) {
         return Ok(None);
     }
@@ -53,7 +81,7 @@ pub(crate) async fn find_colleague(
 
     let person = match typed {
         Some(typed) => find_person(&link, typed).await?,
-        None => recall_or_ask(context, &link, commit.email.to_lowercase(), &author).await?,
+        None => recall_or_ask(context, &link, commit, &author).await?,
     };
     Ok((person != own).then_some(person))
 }
@@ -61,11 +89,15 @@ pub(crate) async fn find_colleague(
 async fn recall_or_ask(
     context: &CliContext,
     link: &DaemonLink<'_>,
-    email: String,
+    commit: &CommitSummary,
     author: &str,
 ) -> Result<PersonId, CliError> {
     let home = context.home()?;
-    if let Some(person) = home_file::read::<AuthorsFile>(&home, FILE)?.authors.remove(&email)
+    let email = commit.email.to_lowercase();
+    let mut known = home_file::read::<AuthorsFile>(&home, FILE)?.authors;
+    // Version 0.6.0 did not use `.mailmap`.
+    if let Some(person) =
+        known.remove(&email).or(known.remove(&commit.recorded_email.to_lowercase()))
         && let Ok(person) = find_person(link, CliRecipient::Named(Target::Person(person))).await
     {
         return Ok(person);

@@ -84,6 +84,7 @@ mod typo;
 mod untrusted;
 mod usage;
 mod waiting;
+mod why_page;
 mod workers;
 
 pub use messaging_worker::run_if_keeper;

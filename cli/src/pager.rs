@@ -4,6 +4,8 @@
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
+use messaging_worktree::git::find_trusted;
+
 use crate::context::CliContext;
 
 /// Shows `text` through `$PAGER` on a terminal. Returns false if there is no pager, so the caller
@@ -14,6 +16,18 @@ pub(crate) fn show(context: &CliContext, text: &str) -> bool {
         Some(line) if context.screen.tty => run(messaging_runtime::program::shell(line), text),
         _ => false,
     }
+}
+
+/// Does the same, with `less` if `$PAGER` is not set. As in git, colours pass, and a short text is only printed.
+pub(crate) fn show_coloured(context: &CliContext, text: &str) -> bool {
+    let chosen = context.environment.pager.as_deref().map(messaging_runtime::program::shell);
+    let Some(mut pager) = chosen.or_else(|| find_trusted("less").ok().map(Command::new)) else {
+        return false;
+    };
+    if std::env::var_os("LESS").is_none() {
+        pager.env("LESS", "FRX");
+    }
+    context.screen.tty && run(pager, text)
 }
 
 /// Feeds `text` to a pager, and waits for it. Returns false if it could not be started.

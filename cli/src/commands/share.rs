@@ -9,7 +9,6 @@ use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_share::{ShareError, SharedFiles};
-use messaging_worktree::repository::RepositoryError;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -107,12 +106,6 @@ impl From<ShareError> for CliError {
     fn from(error: ShareError) -> Self {
         Self::new(Code::InvalidRequest, error.to_string())
             .with_remedy("see `messaging share --help`.")
-    }
-}
-
-impl From<RepositoryError> for CliError {
-    fn from(error: RepositoryError) -> Self {
-        ShareError::from(error).into()
     }
 }
 

@@ -6,7 +6,8 @@ use std::fs;
 use messaging_ipc::shapes::InboxItem;
 use messaging_share::{ShareError, ShareHarness};
 use messaging_transcripts::{
-    ConversationQuery, LineRange, SettingsFolder, TranscriptCatalog, blame,
+    CodePlace, FilePlace, LineRange, PlaceError, PlaceHistory, SettingsFolder, StoryQuery,
+    TranscriptCatalog,
 };
 use messaging_worktree::repository::Repository;
 use serde_json::json;
@@ -19,7 +20,8 @@ use super::team::{DemoTeam, next_item, session_key};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::passages::Passages;
+use crate::passages;
+use crate::why_page::{PageStyle, StoryPage};
 
 pub(super) const QUESTION: &str = "Why no cache?";
 pub(super) const ANSWER: &str = "Refunds got stale prices, even with a short expiry.";
@@ -79,8 +81,11 @@ async fn show_passage(
     line: &LineRange,
     printer: &DemoPrinter<'_>,
 ) -> Result<(), CliError> {
-    let repository = Repository::isolated(&shell.project_dir(), shell.bin_dir().as_os_str())?;
-    let change = blame(&repository, line)?.change;
+    let repository = Repository::isolated(&shell.project_dir(), shell.bin_dir().as_os_str())
+        .map_err(PlaceError::from)?;
+    let file =
+        FilePlace { commit: None, path: line.path.clone(), lines: Some((line.first, line.last)) };
+    let change = PlaceHistory::read(&repository, &CodePlace::File(file))?.changes.swap_remove(0);
     let at = change
         .commit
         .as_ref()
@@ -90,9 +95,9 @@ async fn show_passage(
         ("user", json!("The refund test still fails with the short expiry. Take the cache out.")),
         (
             "assistant",
-            json!([{"type": "tool_use", "name": "Write", "input": {"file_path": FILE, "content": CODE}}]),
+            json!([{"type": "tool_use", "id": "call", "name": "Write", "input": {"file_path": FILE, "content": CODE}}]),
         ),
-        ("user", json!([{"type": "tool_result"}])),
+        ("user", json!([{"type": "tool_result", "tool_use_id": "call"}])),
         ("assistant", json!("Removed. It served stale prices after a refund.")),
     ];
     let records = messages.map(|(role, content)| json!({"type": role, "cwd": repository.root().to_string_lossy(), "timestamp": at.to_string(), "message": {"content": content}}).to_string());
@@ -104,14 +109,12 @@ async fn show_passage(
         .and_then(|()| fs::write(folder.join("demo.jsonl"), records.join("\n")))
         .map_err(ShareError::from)?;
 
-    let query = ConversationQuery { change, ..ConversationQuery::default() };
-    let passages =
-        Passages::find(context, TranscriptCatalog::read(&[settings]), repository, query).await?;
-    let found = passages
-        .found
-        .conversations
-        .first()
-        .ok_or_else(|| missing_result_error("the conversation"))?;
-    printer.print_line(passages.render(&context.screen, found, 0).trim_end());
+    let query = StoryQuery { change: Some(change), ..StoryQuery::default() };
+    let catalog = TranscriptCatalog::read(&[settings]);
+    let story = passages::find_story(context, catalog, repository, query).await?;
+    let found =
+        story.conversations.first().ok_or_else(|| missing_result_error("the conversation"))?;
+    let page = StoryPage::new(&story, PageStyle::for_screen(context.screen.clone()));
+    printer.print_line(&page.conversation_rows(found, usize::MAX).join("\n"));
     Ok(())
 }

@@ -35,6 +35,12 @@ impl LocalTimeFormatter {
         self.format(at, pattern).unwrap_or_else(|| "an unknown day".to_owned())
     }
 
+    /// The same in short: `12 Dec`, or `Dec 2025`.
+    pub fn format_short_date(&self, at: Ms, now: Ms) -> String {
+        let pattern = if now.since(at) < 300 * DAY { "%-d %b" } else { "%b %Y" };
+        self.format(at, pattern).unwrap_or_default()
+    }
+
     /// The day in words.
     pub fn format_long_date(&self, at: Ms) -> String {
         self.format(at, "%A, %-d %B %Y").unwrap_or_else(|| "an unknown day".to_owned())

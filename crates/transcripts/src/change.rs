@@ -1,176 +1,132 @@
-//! Reads the lines that a commit changed, with git's plumbing alone.
+//! One change that a question can be about: a commit or the uncommitted work, with its lines at the place.
 //! Spec: §11 "Answers"
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use messaging_core::time::Ms;
-use messaging_share::ShareError;
 use messaging_worktree::repository::Repository;
 
+use crate::commit::CommitSummary;
+use crate::contents::{CommitDiff, read_file, read_patch};
+use crate::diff::{FileDiff, LineKind, of_kind};
+use crate::error::PlaceError;
 use crate::reference::LineRange;
 
-/// How much of a diff or a file is read.
-pub(crate) const MAX_TEXT_BYTES: u64 = 4 << 20;
-/// A line with fewer letters and digits could be anybody's.
-const MIN_LINE_CHARS: usize = 12;
-
-/// A commit. Its author can be forged.
-#[derive(Clone, Debug)]
-pub struct CommitSummary {
-    /// Its full id.
-    pub id: String,
-    /// The author's name.
-    pub author: String,
-    /// The author's email address.
-    pub email: String,
-    /// When it was first made.
-    pub authored_at: Ms,
-    /// The first line of its message.
-    pub subject: String,
-    pub(crate) committed_at: Ms,
-    parent: Option<String>,
-}
-
-/// The change that a question is about.
+/// A change.
 #[derive(Clone, Debug, Default)]
 pub struct CodeChange {
     /// `None` if it is not committed.
     pub commit: Option<CommitSummary>,
-    pub(crate) asked: ChangedLines,
+    /// What it did at the place. `None` if the question is about the whole commit.
+    pub lines: Option<ChangedLines>,
 }
 
-/// Lines by the path of their file, reduced so that reformatting does not change them.
+/// The lines of one file that a change added, or else those that it removed.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ChangedLines {
-    pub(crate) by_path: BTreeMap<String, BTreeSet<ReducedLine>>,
-    /// Each line's longest word, which a record with that line must have.
-    pub(crate) words: BTreeSet<String>,
+pub struct ChangedLines {
+    /// The file's path in that commit.
+    pub path: String,
+    /// The lines, in their order.
+    pub lines: Vec<ChangedLine>,
+    /// Whether the change removed them.
+    pub are_removed: bool,
+    /// Whether git stores the file through a filter. The commit is then only one that changed the file.
+    pub is_filtered: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ReducedLine {
-    pub(crate) text: String,
-    pub(crate) is_added: bool,
-}
-
-impl CommitSummary {
-    /// Reads the commit with this name.
-    pub fn read(repository: &Repository, name: &str) -> Result<Self, ShareError> {
-        let id = repository.resolve(name)?;
-        let text = repository.run(&[
-            "rev-list",
-            "-1",
-            "--encoding=UTF-8",
-            "--format=%x00%an%x00%ae%x00%at%x00%ct%x00%P%x00%s",
-            &id,
-            "--",
-        ])?;
-        let [_, author, email, authored_at, committed_at, parents, subject] =
-            text.split('\0').collect::<Vec<_>>()[..]
-        else {
-            return Err(ShareError::Invalid(format!("Git cannot describe the commit {id}.")));
-        };
-
-        let to_time =
-            |seconds: &str| Ms(seconds.parse::<u64>().unwrap_or_default().saturating_mul(1_000));
-        Ok(Self {
-            id,
-            author: author.to_owned(),
-            email: email.to_owned(),
-            authored_at: to_time(authored_at),
-            subject: subject.to_owned(),
-            committed_at: to_time(committed_at),
-            parent: parents.split_whitespace().next().map(str::to_owned),
-        })
-    }
-
-    /// Whether a shallow clone ends here, so that the commit seems to have written every line.
-    #[must_use]
-    pub fn is_cut_off(&self, repository: &Repository) -> bool {
-        self.parent.is_none()
-            && repository.run(&["cat-file", "commit", &self.id]).is_ok_and(|text| {
-                text.lines().nth(1).is_some_and(|line| line.starts_with("parent "))
-            })
-    }
-
-    /// Returns the first 4 MiB of its diff.
-    pub fn diff(&self, repository: &Repository) -> Result<String, ShareError> {
-        if self.is_cut_off(repository) {
-            return Ok(String::new());
-        }
-        let base = self.parent.as_deref().unwrap_or("--root");
-        let flags = [
-            "-c",
-            "core.quotePath=false",
-            "diff-tree",
-            "-p",
-            "-M",
-            "--no-ext-diff",
-            "--no-textconv",
-            "--ignore-submodules",
-        ];
-        Ok(repository
-            .read_start(&[&flags[..], &[base, &self.id, "--"]].concat(), MAX_TEXT_BYTES)?)
-    }
+/// One of those lines.
+#[derive(Clone, Debug)]
+pub struct ChangedLine {
+    /// Its number in the version that the person asked about.
+    pub asked_number: usize,
+    /// Its text in that version.
+    pub text: String,
+    /// Its number after the change. For a removed line, that of the next one.
+    pub(crate) number: usize,
 }
 
 impl CodeChange {
-    /// Describes a commit, or some lines of it. Lines that it does not have are ignored.
+    /// Describes a commit, or what it did to some of its lines.
     #[must_use]
     pub fn of_commit(
         repository: &Repository,
         commit: CommitSummary,
-        lines: Option<&LineRange>,
+        range: Option<&LineRange>,
     ) -> Self {
-        let mut asked = ChangedLines::default();
-        if let Some(lines) = lines
-            && let Ok(text) = repository.read_start(
-                &["cat-file", "blob", &format!("{}:{}", commit.id, lines.path)],
-                MAX_TEXT_BYTES,
-            )
-        {
-            lines.select(&text).for_each(|line| asked.add(&lines.path, line, true));
-        }
-        Self { commit: Some(commit), asked }
+        let lines = range.and_then(|range| {
+            let diff = CommitDiff::read(repository, Some(&commit), Some(&range.path));
+            let changed = diff.file(&range.path).and_then(|file| {
+                ChangedLines::added_in(file, range)
+                    .or_else(|| ChangedLines::removed_in(file, range))
+            });
+            changed.or_else(|| ChangedLines::behind_filter(repository, range))
+        });
+        Self { commit: Some(commit), lines }
+    }
+
+    /// Returns the first 4 MiB of its commit's patch.
+    pub fn patch(&self, repository: &Repository) -> Result<String, PlaceError> {
+        read_patch(repository, self.commit.as_ref(), &[])
     }
 }
 
 impl ChangedLines {
-    pub(crate) fn of_diff(diff: &str) -> Self {
-        let mut lines = Self::default();
-        for file in diff.split("\ndiff --git ") {
-            let (header, hunks) = file.split_once("\n@@").unwrap_or_default();
-            let named = |start| header.lines().find_map(|line| line.strip_prefix(start));
-            let Some(path) = named("+++ b/").or(named("--- a/")) else { continue };
-            for line in hunks.lines().filter(|line| line.starts_with(['+', '-'])) {
-                lines.add(path.trim_end_matches('\t'), line, line.starts_with('+'));
+    /// Returns where the commit has the lines. For removed ones, those are their two neighbours.
+    #[must_use]
+    pub fn range(&self) -> LineRange {
+        let numbers = || self.lines.iter().map(|line| line.number);
+        let first = numbers().min().unwrap_or(1).saturating_sub(self.are_removed.into()).max(1);
+        LineRange { path: self.path.clone(), first, last: numbers().max().unwrap_or(first) }
+    }
+
+    /// Takes lines of a file as they are.
+    pub(crate) fn of_text(text: &str, range: &LineRange) -> Self {
+        let numbered = (1..).zip(text.lines()).take(range.last).skip(range.first.saturating_sub(1));
+        let lines = numbered.map(|(number, text)| ChangedLine::at(number, text)).collect();
+        Self { path: range.path.clone(), lines, ..Self::default() }
+    }
+
+    fn added_in(file: &FileDiff, range: &LineRange) -> Option<Self> {
+        let lines: Vec<_> = file
+            .lines()
+            .filter(|line| line.kind == LineKind::Added && range.has(line.number))
+            .map(|line| ChangedLine::at(line.number, &line.text))
+            .collect();
+        (!lines.is_empty()).then(|| Self { path: file.path.clone(), lines, ..Self::default() })
+    }
+
+    /// Takes the lines that a change removed within a range, where it did not put as many in their place.
+    pub(crate) fn removed_in(file: &FileDiff, range: &LineRange) -> Option<Self> {
+        let mut lines = Vec::new();
+        for run in file.runs().filter(|run| range.has(run[0].number)) {
+            let with_text = |kind| of_kind(run, kind).filter(|line| !line.text.trim().is_empty());
+            // A formatter that joins lines removes nothing.
+            let bytes = |kind| -> usize {
+                with_text(kind).map(|line| crate::code_text::without_layout(&line.text).len()).sum()
+            };
+            if with_text(LineKind::Removed).count() > with_text(LineKind::Added).count()
+                && bytes(LineKind::Removed) > bytes(LineKind::Added)
+            {
+                let removed = with_text(LineKind::Removed);
+                lines.extend(removed.map(|line| ChangedLine::at(line.number, &line.text)));
             }
         }
-
-        // A line that was only moved or reformatted says nothing about who made the change.
-        for file in lines.by_path.values_mut() {
-            let all = file.clone();
-            file.retain(|line| {
-                !all.contains(&ReducedLine { text: line.text.clone(), is_added: !line.is_added })
-            });
-        }
-        lines
+        let path = file.path.clone();
+        (!lines.is_empty()).then_some(Self { path, lines, are_removed: true, is_filtered: false })
     }
 
-    pub(crate) fn add(&mut self, path: &str, line: &str, is_added: bool) {
-        let text = reduce(line);
-        if text.chars().count() >= MIN_LINE_CHARS {
-            self.by_path.entry(path.to_owned()).or_default().insert(ReducedLine { text, is_added });
-            let words = line.split(|character: char| !character.is_ascii_alphanumeric());
-            self.words.extend(words.max_by_key(|word| word.len()).map(str::to_owned));
+    /// Takes the lines from the checkout, because the commit has only what a filter made of them.
+    fn behind_filter(repository: &Repository, range: &LineRange) -> Option<Self> {
+        // A colleague chooses the path, so it must be one that git tracks.
+        repository.run(&["ls-files", "--error-unmatch", "--", &range.path]).ok()?;
+        crate::contents::clean_filter(repository, &range.path)?;
+        if repository.root().join(&range.path).is_symlink() {
+            return None;
         }
-    }
-
-    pub(crate) fn count(&self) -> usize {
-        self.by_path.values().map(BTreeSet::len).sum()
+        let text = read_file(repository, None, &range.path).ok()?;
+        Some(Self { is_filtered: true, ..Self::of_text(&text, range) })
     }
 }
 
-pub(crate) fn reduce(line: &str) -> String {
-    line.chars().filter(|character| character.is_alphanumeric()).collect()
+impl ChangedLine {
+    pub(crate) fn at(number: usize, text: &str) -> Self {
+        Self { asked_number: number, text: text.to_owned(), number }
+    }
 }

@@ -2,30 +2,46 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! [`TranscriptCatalog`] lists the conversations, [`CodeChange`] has the lines to look for, and [`find_conversations`] returns
-//! the best ones. Nothing is indexed or written. An agent can write a transcript, so no program or setting comes from one.
+//! A question goes through four steps. [`CodePlace::find`] reads what the person typed, such as `price.py:42`.
+//! [`PlaceHistory::read`] lists the changes that made those lines. [`ChangeStory::find`] searches the conversations of a
+//! [`TranscriptCatalog`] for the edits of one change, and [`Dialogue::passage`] chooses the paragraphs that explain it.
+//!
+//! Nothing is indexed or written. An agent can write a transcript, so no program or setting comes from one.
 //! `docs/reference/answers.md` has the rules and limits.
 
 #![forbid(unsafe_code)]
 
-mod blame;
 mod catalog;
 mod change;
+mod checkouts;
+mod code_text;
+mod commit;
+mod contents;
 mod dialogue;
-mod matching;
+mod diff;
+mod edit;
+mod error;
+mod evidence;
+mod history;
+mod place;
 mod records;
 mod reference;
 mod search;
+mod story;
 #[cfg(test)]
 mod tests;
 mod words;
 
-pub use blame::{BlamedLines, blame};
 pub use catalog::{SavedConversation, SettingsFolder, TranscriptCatalog};
-pub use change::{CodeChange, CommitSummary};
-pub use dialogue::{Dialogue, DialogueEntry, Speaker};
-pub use reference::{CodeReference, LineRange};
-pub use search::{
-    ConversationQuery, FoundConversation, FoundConversations, MatchBasis, find_conversations,
+pub use change::{ChangedLine, ChangedLines, CodeChange};
+pub use commit::CommitSummary;
+pub use dialogue::{
+    Dialogue, DialogueEntry, EntryKind, PassageSize, PassageWords, write_for_model,
 };
-pub use words::QuestionWords;
+pub use error::PlaceError;
+pub use evidence::MatchBasis;
+pub use history::{HistoryLimit, PlaceHistory};
+pub use place::{CodePlace, FilePlace};
+pub use reference::{CodeReference, LineRange};
+pub use story::{ChangeStory, FoundConversation, MissingCause, StoryQuery};
+pub use words::SearchWords;

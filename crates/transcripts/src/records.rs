@@ -3,173 +3,235 @@
 
 mod claude_code;
 mod codex;
+mod json;
 mod lines;
 mod prompt;
+mod turns;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::ops::ControlFlow;
 
 use memchr::memmem::Finder;
 use messaging_core::time::Ms;
 use messaging_share::ShareHarness;
-use serde::Deserialize;
-use serde::de::IgnoredAny;
 
+pub(crate) use self::json::{Lenient, parse_record, parse_time};
 pub(crate) use self::lines::RecordLines;
+pub(crate) use self::turns::{TurnId, TurnTree};
+use crate::edit::FileEdit;
 
 /// How many calls may wait for their results.
 const MAX_OPEN_CALLS: usize = 32;
+/// With more texts to look for, parsing a record is quicker.
+const MAX_FILTER_GROUPS: usize = 32;
+const BUFFER_BYTES: usize = 1 << 16;
 
 pub(crate) enum TranscriptEvent {
+    /// The person typed this for the agent.
     Person(String),
+    Pasted(String),
+    /// The person ran a command of the harness or of the shell, such as `/model opus` or `!make`.
+    PersonsCommand(String),
     Agent(String),
+    /// The agent asked this in a dialog.
+    Question(String),
+    Plan(String),
+    /// The conversation began with a plan that another one had made.
+    AcceptedPlan(AcceptedPlan),
     Edit(FileEdit),
-    Command { text: String, exit_status: Option<i64> },
+    Command(CommandRun),
 }
 
-/// A change of one file. Its lines serve only the matching.
-#[derive(Default)]
-pub(crate) struct FileEdit {
+/// What a conversation says about the plan that began it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct AcceptedPlan {
+    pub(crate) text: String,
+    /// The file that it names: Claude Code's earlier transcript, or Codex's copy of the plan.
     pub(crate) path: String,
-    pub(crate) added: Vec<String>,
-    pub(crate) removed: Vec<String>,
 }
 
-/// Selects records by their raw bytes, because parsing one takes far longer.
+/// A shell command of the agent.
 #[derive(Default)]
-pub(crate) struct RecordFilter {
-    /// A record needs one text of each group.
-    groups: Vec<Vec<Finder<'static>>>,
+pub(crate) struct CommandRun {
+    pub(crate) text: String,
+    /// Where it ran, if the record says so.
+    pub(crate) folder: String,
+    /// When the agent asked for it, if that is known. The event has the time of its end.
+    pub(crate) started_at: Option<Ms>,
+    pub(crate) exit_status: Option<i64>,
+    pub(crate) output: String,
+    /// The files that the harness saw change meanwhile.
+    pub(crate) observed_edits: Vec<FileEdit>,
+}
+
+/// Which records of a file are read.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RecordSelection<'a> {
+    /// Selects the edits and commands that matter, by their raw bytes. Parsing a record takes far longer.
+    pub(crate) calls: Option<&'a CallFilter>,
+    pub(crate) copied: CopiedHistory,
+}
+
+/// The start of a file that Codex has copied from another thread, with new times.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) enum CopiedHistory {
+    #[default]
+    None,
+    BeforeOrdinal(u64),
+    Until(Ms),
+}
+
+/// Selects the records of edits and commands that have one of some texts.
+pub(crate) struct CallFilter {
+    claude_code: Vec<Finder<'static>>,
+    codex: Vec<Finder<'static>>,
+    /// A record needs all texts of one group. `None` selects every edit and command.
+    groups: Option<Vec<Vec<Finder<'static>>>>,
 }
 
 /// A call that counts only once its result is known.
 enum OpenCall {
     Edits(Vec<FileEdit>),
-    Command(String),
-    Question,
+    /// A notebook's path, and the new source of one of its cells.
+    NotebookCell(String, String),
+    Command(CommandRun),
+    Question(Vec<String>),
 }
 
 /// What a harness's reader knows between two records.
-#[derive(Default)]
-struct ReaderState {
-    open_calls: BTreeMap<String, OpenCall>,
+struct ReaderState<'a> {
+    /// Each call, with a searcher for its id.
+    open_calls: BTreeMap<String, (Finder<'static>, OpenCall)>,
     events: Vec<TranscriptEvent>,
-    at: Option<Ms>,
+    at: Ms,
+    turns: &'a mut TurnTree,
+    copied: CopiedHistory,
+    /// Whether Codex has begun a turn, and its next prompt is no aside. Old versions do not say.
+    awaits_request: Option<bool>,
+    /// The goal that the person last gave Codex.
+    goal: String,
 }
 
-/// A member that has another shape in the records that we do not need.
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum Lenient<T> {
-    Known(T),
-    Other(IgnoredAny),
-}
-
-/// Calls `visit` with each event of the selected records. Returns false if a record was too long to read.
+/// Calls `visit` with the time, the turn and the event of each selected record. Returns false if a record was too long, or damaged.
 pub(crate) fn read_events(
     harness: ShareHarness,
     input: impl Read,
-    filter: &RecordFilter,
-    mut visit: impl FnMut(Ms, TranscriptEvent) -> ControlFlow<()>,
+    selection: RecordSelection<'_>,
+    turns: &mut TurnTree,
+    mut visit: impl FnMut(Ms, TurnId, TranscriptEvent) -> ControlFlow<()>,
 ) -> io::Result<bool> {
-    let mut lines = RecordLines::new(input, 1 << 16);
-    let mut state = ReaderState::default();
+    let mut lines = RecordLines::new(input, BUFFER_BYTES);
+    let mut state = ReaderState::new(turns, selection.copied);
+    let mut is_damaged = false;
+    let mut skipped = claude_code::SkippedCalls::new();
+    let markers = selection.calls.map_or(&[][..], |filter| filter.markers(harness));
     loop {
-        // A result does not repeat what its call was about.
-        let is_filtered = state.open_calls.is_empty();
-        let Some(line) = lines.next_with(if is_filtered { filter.only_text() } else { None })?
-        else {
-            break;
-        };
-        if is_filtered && !filter.accepts(line) {
-            continue;
+        // A result does not repeat what its call was about, but it has the call's id.
+        let is_waiting = !state.open_calls.is_empty();
+        let Some(line) = lines.next_with(if is_waiting { &[] } else { markers })? else { break };
+        if let Some(filter) = selection.calls
+            && !state.is_result(line)
+        {
+            if is_waiting && !has_any(line, markers) {
+                continue;
+            }
+            if !filter.has_texts_of(line) {
+                skipped.add(line);
+                continue;
+            }
+            skipped.read_call_of(line, &mut state);
         }
 
-        match harness {
+        let outcome = match harness {
             ShareHarness::ClaudeCode => claude_code::read(line, &mut state),
             ShareHarness::Codex => codex::read(line, &mut state),
         };
-        let at = state.at.unwrap_or(Ms(0));
-        if state.events.drain(..).try_for_each(|event| visit(at, event)).is_break() {
+        // The last line may still be being written.
+        is_damaged |= outcome.is_err_and(|error| !error.is_data()) && line.ends_with(b"\n");
+        let turn = state.turns.current();
+        if state.events.drain(..).try_for_each(|event| visit(state.at, turn, event)).is_break() {
             break;
         }
     }
-    Ok(!lines.has_skipped)
+    Ok(!lines.has_skipped && !is_damaged)
 }
 
-impl RecordFilter {
-    /// Also requires one of these texts.
-    pub(crate) fn require_any(&mut self, texts: impl IntoIterator<Item: AsRef<[u8]>>) {
-        self.groups.push(texts.into_iter().map(|text| Finder::new(&text).into_owned()).collect());
+impl CallFilter {
+    pub(crate) fn new(mut groups: Vec<Vec<String>>) -> Self {
+        let to_finder = |text: &str| Finder::new(text).into_owned();
+        groups.sort();
+        groups.dedup();
+        let finders = groups.iter().map(|texts| texts.iter().map(|text| to_finder(text)).collect());
+        Self {
+            claude_code: claude_code::CALL_MARKERS.map(to_finder).into(),
+            codex: codex::CALL_MARKERS.map(to_finder).into(),
+            groups: (groups.len() <= MAX_FILTER_GROUPS).then(|| finders.collect()),
+        }
     }
 
-    /// Also requires a member that every record with an edit or a command has.
-    pub(crate) fn require_change(&mut self) {
-        let members = ["input", "structuredPatch", "changes", "arguments", "CommandExecution"];
-        self.require_any(members.map(|name| format!("\"{name}\"")));
+    fn has_texts_of(&self, line: &[u8]) -> bool {
+        let has_all = |texts: &Vec<Finder<'_>>| texts.iter().all(|text| text.find(line).is_some());
+        self.groups.as_ref().is_none_or(|groups| groups.iter().any(has_all))
     }
 
-    fn only_text(&self) -> Option<&Finder<'static>> {
-        self.groups.iter().find(|group| group.len() == 1)?.first()
-    }
-
-    fn accepts(&self, line: &[u8]) -> bool {
-        self.groups.iter().all(|group| group.iter().any(|text| text.find(line).is_some()))
+    fn markers(&self, harness: ShareHarness) -> &[Finder<'static>] {
+        match harness {
+            ShareHarness::ClaudeCode => &self.claude_code,
+            ShareHarness::Codex => &self.codex,
+        }
     }
 }
 
-impl ReaderState {
+fn has_any(line: &[u8], texts: &[Finder<'_>]) -> bool {
+    texts.iter().any(|text| text.find(line).is_some())
+}
+
+impl<'a> ReaderState<'a> {
+    fn new(turns: &'a mut TurnTree, copied: CopiedHistory) -> Self {
+        Self {
+            open_calls: BTreeMap::new(),
+            events: Vec::new(),
+            at: Ms(0),
+            turns,
+            copied,
+            awaits_request: None,
+            goal: String::new(),
+        }
+    }
+
     fn set_time(&mut self, timestamp: &str) {
-        let time = timestamp.parse::<jiff::Timestamp>().ok();
-        self.at = time.and_then(|time| time.as_millisecond().try_into().ok()).map(Ms).or(self.at);
+        self.at = parse_time(timestamp).unwrap_or(self.at);
     }
 
     fn open_call(&mut self, id: String, call: OpenCall) {
         if self.open_calls.len() >= MAX_OPEN_CALLS {
             self.open_calls.clear();
         }
-        self.open_calls.insert(id, call);
+        let finder = Finder::new(&id).into_owned();
+        self.open_calls.insert(id, (finder, call));
     }
 
+    fn close_call(&mut self, id: &str) -> Option<OpenCall> {
+        self.open_calls.remove(id).map(|(_, call)| call)
+    }
+
+    fn is_result(&self, line: &[u8]) -> bool {
+        self.open_calls.values().any(|(id, _)| id.find(line).is_some())
+    }
+
+    /// Adds what the person said while the agent worked, or in a dialog.
+    fn add_aside(&mut self, text: &str) {
+        self.events.extend(prompt::parse(text).events);
+    }
+
+    /// Adds a prompt, which begins a turn unless it only continues the work.
     fn add_prompt(&mut self, text: &str) {
-        self.events.extend(prompt::persons_words(text).map(TranscriptEvent::Person));
-    }
-}
-
-impl FileEdit {
-    fn replacing(path: &str, old: &str, new: &str) -> Self {
-        let only_in = |text: &str, other: &str| {
-            let kept: BTreeSet<_> = other.lines().collect();
-            text.lines().filter(|line| !kept.contains(line)).map(str::to_owned).collect()
-        };
-        Self { path: path.to_owned(), added: only_in(new, old), removed: only_in(old, new) }
-    }
-
-    fn from_diff<'a>(path: &str, lines: impl IntoIterator<Item = &'a str>) -> Self {
-        let mut edit = Self { path: path.to_owned(), ..Self::default() };
-        lines.into_iter().for_each(|line| edit.add_diff_line(line));
-        edit
-    }
-
-    fn add_diff_line(&mut self, line: &str) {
-        self.added.extend(line.strip_prefix('+').map(str::to_owned));
-        self.removed.extend(line.strip_prefix('-').map(str::to_owned));
-    }
-}
-
-impl<T> Default for Lenient<T> {
-    fn default() -> Self {
-        Self::Other(IgnoredAny)
-    }
-}
-
-impl<T: Default> Lenient<T> {
-    fn or_default(self) -> T {
-        match self {
-            Self::Known(value) => value,
-            Self::Other(_) => T::default(),
+        let prompt = prompt::parse(text);
+        if prompt.begins_turn {
+            self.turns.begin();
         }
+        self.events.extend(prompt.events);
     }
 }
 

@@ -3,8 +3,6 @@
 
 use std::fmt;
 
-use messaging_core::input;
-
 /// Lines of one file. They count from 1.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LineRange {
@@ -28,29 +26,15 @@ pub struct CodeReference {
 }
 
 impl LineRange {
-    /// Reads `FILE:7` or `FILE:7-9`, also as compilers, grep and forges write them: `FILE:7:3:` and `FILE#L7-L9`.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        let text = input::value(text).trim_end_matches(':');
-        let (mut path, mut numbers) = text.rsplit_once("#L").or(text.rsplit_once(':'))?;
-        if let Some((file, line)) = path.rsplit_once(':')
-            && line.parse::<usize>().is_ok()
-        {
-            path = file;
-            numbers = line;
-        }
-
-        let (first, last) = numbers.split_once(['-', '–', ',']).unwrap_or((numbers, numbers));
-        let parse = |number: &str| number.trim().trim_start_matches('L').parse().ok();
-        (!path.is_empty()).then_some(Self {
-            path: path.to_owned(),
-            first: parse(first)?,
-            last: parse(last)?,
-        })
+    /// Reads `FILE:7` or `FILE:7-9`.
+    fn parse(text: &str) -> Option<Self> {
+        let (path, numbers) = text.rsplit_once(':').filter(|(path, _)| !path.is_empty())?;
+        let (first, last) = numbers.split_once('-').unwrap_or((numbers, numbers));
+        Some(Self { path: path.to_owned(), first: first.parse().ok()?, last: last.parse().ok()? })
     }
 
-    pub(crate) fn select<'a>(&self, text: &'a str) -> impl Iterator<Item = &'a str> + use<'a> {
-        text.lines().take(self.last).skip(self.first.saturating_sub(1))
+    pub(crate) fn has(&self, number: usize) -> bool {
+        (self.first..=self.last).contains(&number)
     }
 }
 
@@ -98,7 +82,9 @@ impl fmt::Display for LineRange {
 impl fmt::Display for CodeReference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "({}, ", self.repository)?;
-        self.lines.iter().try_for_each(|lines| write!(f, "{lines}, "))?;
+        if let Some(lines) = &self.lines {
+            write!(f, "{lines}, ")?;
+        }
         write!(f, "commit {})", self.commit)
     }
 }

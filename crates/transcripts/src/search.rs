@@ -1,222 +1,247 @@
-//! Chooses up to three conversations for a question: by the lines that they wrote, or else by their words.
+//! Reads the conversations that may have made some changes, or that have a question's words.
 //! Spec: §11 "Answers"
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use messaging_core::time::Ms;
-use messaging_share::ShareError;
 use messaging_worktree::repository::Repository;
-use serde::Serialize;
 
-use crate::catalog::{SavedConversation, TranscriptCatalog};
-use crate::change::{ChangedLines, CodeChange};
-use crate::dialogue::{Dialogue, DialogueEntry};
-use crate::matching::{LineWriters, WrittenLines};
-use crate::records::{RecordFilter, TranscriptEvent, read_events};
-use crate::words::{QuestionWords, WordCounts, rank_by_bm25};
+use crate::catalog::{SavedConversation, TranscriptCatalog, TranscriptFile};
+use crate::change::CodeChange;
+use crate::checkouts::{CheckoutFinder, FolderRelation, absolute};
+use crate::dialogue::DialogueEntry;
+use crate::edit::{FileEdit, edits_of_command, runs_git_commit};
+use crate::evidence::{Evidence, EvidenceCollector, WorkStep};
+use crate::records::{CallFilter, RecordSelection, TranscriptEvent, TurnTree, read_events};
+use crate::words::{SearchWords, WordCounts};
 
-const MAX_CONVERSATIONS: usize = 3;
-/// How long after a commit an edit still counts, because one command can edit and commit.
-const COMMIT_SLACK_MS: u64 = 60_000;
+/// How long before a change the conversations ended that are searched first.
+const RECENT_MS: u64 = 2 * 86_400_000;
+const COMMAND_MS: u64 = 3_600_000;
+/// How long before a change a conversation of another project must have been active, to be read for edits of this one.
+const OTHER_PROJECTS_MS: u64 = 30 * 86_400_000;
 
-/// What to look for.
-#[derive(Debug, Default)]
-pub struct ConversationQuery {
-    /// The change, if the question names one.
-    pub change: CodeChange,
-    /// The question's words.
-    pub words: QuestionWords,
-    /// The id of the conversation in the window that was asked.
-    pub window: Option<String>,
-}
-
-/// Why a conversation was chosen.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum MatchBasis {
-    /// It wrote a line that was asked about.
-    Line,
-    /// It wrote a part of the commit.
-    Commit,
-    /// It has words of the question, which makes it a guess.
-    Words,
-    /// Its window was asked, which makes it a guess too.
-    Window,
-}
-
-/// A chosen conversation.
-#[derive(Debug)]
-pub struct FoundConversation {
-    /// Where it is.
-    pub saved: SavedConversation,
-    /// Why it was chosen.
-    pub basis: MatchBasis,
-    /// What was said.
-    pub dialogue: Dialogue,
-}
-
-/// The result of a search.
-#[derive(Debug, Default)]
-pub struct FoundConversations {
-    /// The best comes first.
-    pub conversations: Vec<FoundConversation>,
-    /// How many conversations the repository has.
-    pub searched: usize,
+pub(crate) struct ConversationSearch<'a> {
+    pub(crate) catalog: &'a TranscriptCatalog,
+    repository: &'a Repository,
+    pub(crate) checkouts: CheckoutFinder<'a>,
     /// The files that could not be read, or not whole.
-    pub unreadable: BTreeSet<PathBuf>,
+    pub(crate) unreadable: BTreeSet<PathBuf>,
 }
 
-struct ConversationSearch {
-    candidates: Vec<SavedConversation>,
-    found: FoundConversations,
+/// A conversation that is being read for edits.
+#[derive(Clone, Copy)]
+struct ReadConversation<'a> {
+    saved: &'a SavedConversation,
+    start: FolderRelation,
 }
 
-/// Searches the conversations of a repository.
-///
-/// Errors: git cannot read the commit.
-pub fn find_conversations(
-    catalog: &TranscriptCatalog,
-    repository: &Repository,
-    query: &ConversationQuery,
-) -> Result<FoundConversations, ShareError> {
-    let candidates = catalog.conversations_in(repository);
-    let searched = candidates.iter().filter(|saved| !saved.is_unplaced).count();
-    let found = FoundConversations {
-        conversations: Vec::new(),
-        searched,
-        unreadable: catalog.unreadable.clone(),
-    };
-    let mut search = ConversationSearch { candidates, found };
+impl<'a> ConversationSearch<'a> {
+    pub(crate) fn new(catalog: &'a TranscriptCatalog, repository: &'a Repository) -> Self {
+        let unreadable = catalog.unreadable.clone();
+        Self { catalog, repository, checkouts: CheckoutFinder::new(repository), unreadable }
+    }
 
-    let commit = query.change.commit.as_ref();
-    let until = commit.map(|commit| commit.committed_at.plus(COMMIT_SLACK_MS));
-    let mut basis = MatchBasis::Line;
-    let mut writers = search.find_writers(&query.change.asked, until);
-    if writers.is_empty()
-        && let Some(commit) = commit
-    {
-        let lines = ChangedLines::of_diff(&commit.diff(repository)?);
-        basis = MatchBasis::Commit;
-        writers = search.find_writers(&lines, until);
-        if writers.iter().map(|writer| writer.count * 2).sum::<usize>() < lines.count() {
-            writers.clear();
+    /// Lists the conversations that began in a checkout of the repository, with their indices.
+    pub(crate) fn own_conversations(&self) -> Vec<(usize, &'a SavedConversation)> {
+        let all = self.catalog.conversations.iter().enumerate();
+        all.filter(|(_, saved)| self.checkouts.relation_of(&saved.folder) == FolderRelation::Inside)
+            .collect()
+    }
+
+    /// Finds the conversations of each change.
+    pub(crate) fn find_evidence(&mut self, changes: &[CodeChange]) -> Vec<Vec<Evidence>> {
+        let mut collectors: Vec<_> =
+            changes.iter().map(|change| EvidenceCollector::new(self.repository, change)).collect();
+        let until = collectors.iter().map(EvidenceCollector::until).max().unwrap_or(Ms(0));
+        let earlier = self
+            .catalog
+            .conversations
+            .iter()
+            .enumerate()
+            .filter(|(_, saved)| saved.started_at() <= until);
+        let mut candidates: Vec<_> =
+            earlier.map(|(index, saved)| (saved.ended_at(), index)).collect();
+        candidates.sort_by_key(|(ended_at, _)| Reverse(*ended_at));
+
+        let newest = candidates.first().map_or(Ms(0), |(ended_at, _)| *ended_at);
+        let made_at = |change: &CodeChange| {
+            change.commit.as_ref().map_or(newest, |commit| commit.authored_at)
+        };
+        let made_at = changes.iter().map(made_at).min().unwrap_or(newest);
+
+        // Most lines were written whole, shortly before their commit. Few records have their words, so that search is quick.
+        if let [collector] = &collectors[..]
+            && let Some(words) = collector.asked_words()
+        {
+            let recent =
+                candidates.partition_point(|(ended_at, _)| *ended_at >= made_at.minus(RECENT_MS));
+            self.read_newest_first(
+                &candidates[..recent],
+                made_at,
+                &CallFilter::new(words),
+                &mut collectors,
+            );
+            if !collectors[0].needs_conversations_ending(Ms(0)) {
+                return collectors.into_iter().map(EvidenceCollector::finish).collect();
+            }
+            collectors[0].forget_conversations();
+        }
+
+        let filter =
+            CallFilter::new(collectors.iter().flat_map(EvidenceCollector::filter_texts).collect());
+        self.read_newest_first(&candidates, made_at, &filter, &mut collectors);
+        collectors.into_iter().map(EvidenceCollector::finish).collect()
+    }
+
+    /// Reads conversations, each given by its end and its index, until no other can hold a later edit.
+    fn read_newest_first(
+        &mut self,
+        candidates: &[(Ms, usize)],
+        made_at: Ms,
+        filter: &CallFilter,
+        collectors: &mut [EvidenceCollector<'_>],
+    ) {
+        for &(ended_at, index) in candidates {
+            let saved = &self.catalog.conversations[index];
+            let is_open = |collector: &&mut EvidenceCollector<'_>| {
+                saved.started_at() <= collector.until()
+                    && collector.needs_conversations_ending(ended_at)
+            };
+            let mut open: Vec<_> = collectors.iter_mut().filter(is_open).collect();
+            if open.is_empty() {
+                continue;
+            }
+
+            let start = self.checkouts.relation_of(&saved.folder);
+            if start != FolderRelation::Unrelated || ended_at >= made_at.minus(OTHER_PROJECTS_MS) {
+                self.read_work(index, ReadConversation { saved, start }, filter, &mut open);
+            }
         }
     }
 
-    if writers.is_empty() {
-        search.guess(query);
-    }
-    for writer in writers {
-        search.choose(writer.conversation, basis, writer.edits);
-    }
-    Ok(search.found)
-}
-
-impl MatchBasis {
-    /// Whether no edit ties the conversation to the question.
-    #[must_use]
-    pub const fn is_guess(self) -> bool {
-        matches!(self, Self::Words | Self::Window)
-    }
-}
-
-impl FoundConversation {
-    /// Returns the time of its edit, or else of its end.
-    #[must_use]
-    pub fn time(&self) -> Ms {
-        self.dialogue.time().unwrap_or(Ms(0))
-    }
-}
-
-impl ConversationSearch {
-    fn find_writers(&mut self, lines: &ChangedLines, until: Option<Ms>) -> Vec<WrittenLines> {
-        if lines.count() == 0 {
-            return Vec::new();
-        }
-
-        let mut writers = LineWriters::new(lines);
-        let filter = writers.filter();
-        for (index, saved) in self.candidates.iter().enumerate() {
-            visit_events(saved, &filter, &mut self.found.unreadable, |at, event, _| {
-                if until.is_none_or(|until| at <= until) {
-                    writers.add(index, saved, at, &event);
+    fn read_work(
+        &mut self,
+        index: usize,
+        conversation: ReadConversation<'_>,
+        filter: &CallFilter,
+        collectors: &mut [&mut EvidenceCollector<'_>],
+    ) {
+        // A command that began in time can end much later.
+        let until = collectors
+            .iter()
+            .map(|collector| collector.until())
+            .max()
+            .unwrap_or(Ms(0))
+            .plus(COMMAND_MS);
+        for (file_index, file) in conversation.saved.files.iter().enumerate() {
+            let is_whole = visit_events(conversation.saved, file, Some(filter), |at, event| {
+                if at > until {
+                    return ControlFlow::Break(());
                 }
+                let step = WorkStep {
+                    has_succeeded: true,
+                    at,
+                    started_at: at,
+                    conversation: Reverse(index),
+                    file: file_index,
+                };
+                conversation.add_event(event, file, step, &self.checkouts, collectors);
+                ControlFlow::Continue(())
             });
+            if !is_whole {
+                self.unreadable.insert(file.path.clone());
+            }
         }
-        writers.finish().into_iter().take(MAX_CONVERSATIONS).collect()
+        for collector in collectors {
+            collector.end_conversation();
+        }
     }
 
-    fn guess(&mut self, query: &ConversationQuery) {
-        self.candidates.retain(|saved| !saved.is_unplaced);
+    /// Returns the indices of the repository's conversations that have any of the words, best first.
+    pub(crate) fn rank_by_words(&mut self, words: &SearchWords) -> Vec<usize> {
+        let conversations = self.own_conversations();
         let mut counts = Vec::new();
-        for saved in &self.candidates {
+        for (_, saved) in &conversations {
             let mut total = WordCounts::default();
-            visit_events(
-                saved,
-                &RecordFilter::default(),
-                &mut self.found.unreadable,
-                |at, event, is_subagent| {
-                    if let Some(entry) = DialogueEntry::of(at, event, is_subagent) {
+            for file in &saved.files {
+                let is_whole = visit_events(saved, file, None, |at, event| {
+                    if let Some(entry) = DialogueEntry::of(at, event, file.is_subagent) {
                         // Every path has the repository's name.
-                        query.words.add_counts(
+                        words.add_counts(
                             entry.text.trim_start_matches(&*saved.folder.to_string_lossy()),
                             &mut total,
                         );
                     }
-                },
-            );
+                    ControlFlow::Continue(())
+                });
+                if !is_whole {
+                    self.unreadable.insert(file.path.clone());
+                }
+            }
             counts.push(total);
         }
 
-        let mut best = rank_by_bm25(&counts);
-        best.truncate(MAX_CONVERSATIONS);
-        let window = self
-            .candidates
-            .iter()
-            .position(|saved| Some(&saved.id) == query.window.as_ref())
-            .filter(|window| !best.contains(window));
-        best.truncate(MAX_CONVERSATIONS - usize::from(window.is_some()));
-
-        best.into_iter().for_each(|index| self.choose(index, MatchBasis::Words, Vec::new()));
-        window.into_iter().for_each(|index| self.choose(index, MatchBasis::Window, Vec::new()));
+        let mut scores: Vec<_> = words.score(&counts).into_iter().zip(conversations).collect();
+        scores.retain(|(score, _)| *score > 0.0);
+        scores.sort_by(|(one, _), (other, _)| other.total_cmp(one));
+        scores.into_iter().map(|(_, (index, _))| index).collect()
     }
+}
 
-    fn choose(&mut self, index: usize, basis: MatchBasis, edits: Vec<Ms>) {
-        let saved = self.candidates[index].clone();
-        let mut dialogue = Dialogue::around(edits);
-        for file in &saved.files {
-            if File::open(&file.path)
-                .and_then(|input| dialogue.read(saved.settings.harness, input, file.is_subagent))
-                .is_err()
-            {
-                self.found.unreadable.insert(file.path.clone());
+impl ReadConversation<'_> {
+    fn add_event(
+        self,
+        event: TranscriptEvent,
+        file: &TranscriptFile,
+        mut step: WorkStep,
+        checkouts: &CheckoutFinder<'_>,
+        collectors: &mut [&mut EvidenceCollector<'_>],
+    ) {
+        let mut edits: Vec<FileEdit> = Vec::new();
+        match event {
+            TranscriptEvent::Edit(edit) => edits.push(edit),
+            TranscriptEvent::Command(run) => {
+                step.started_at = run.started_at.unwrap_or(step.at).min(step.at);
+                step.has_succeeded = run.exit_status.is_none_or(|status| status == 0);
+                // In a list of commands, the failure may be that of the tests after the edit.
+                if step.has_succeeded || run.text.contains(['\n', ';', '&']) {
+                    edits = edits_of_command(&run);
+                }
+                if runs_git_commit(&run) {
+                    let folder = checkouts.relation_of(&absolute(&file.folder, &run.folder));
+                    for collector in &mut *collectors {
+                        collector.add_commit_command(&run, folder, step);
+                    }
+                }
             }
+            _ => {}
         }
-        if dialogue.time().is_some() {
-            self.found.conversations.push(FoundConversation { saved, basis, dialogue });
+
+        for edit in &edits {
+            let edited = absolute(&file.folder, &edit.path);
+            for collector in &mut *collectors {
+                collector.add_edit(edit, &edited, checkouts, self.start, step);
+            }
         }
     }
 }
 
-/// Calls `visit` with each selected event, and whether it is a subagent's.
+/// Calls `visit` with each selected event. Returns whether the whole file could be read.
 fn visit_events(
     saved: &SavedConversation,
-    filter: &RecordFilter,
-    unreadable: &mut BTreeSet<PathBuf>,
-    mut visit: impl FnMut(Ms, TranscriptEvent, bool),
-) {
-    for file in &saved.files {
-        let visit_one = |at, event| {
-            visit(at, event, file.is_subagent);
-            ControlFlow::Continue(())
-        };
-        let is_whole = File::open(&file.path)
-            .and_then(|input| read_events(saved.settings.harness, input, filter, visit_one));
-        if !is_whole.unwrap_or(false) {
-            unreadable.insert(file.path.clone());
-        }
-    }
+    file: &TranscriptFile,
+    calls: Option<&CallFilter>,
+    mut visit: impl FnMut(Ms, TranscriptEvent) -> ControlFlow<()>,
+) -> bool {
+    let selection = RecordSelection { calls, copied: file.copied };
+    let visit_one = |at, _, event| visit(at, event);
+    let mut turns = TurnTree::default();
+    let read = file.open().and_then(|input| {
+        read_events(saved.settings.harness, input, selection, &mut turns, visit_one)
+    });
+    read.unwrap_or(false)
 }

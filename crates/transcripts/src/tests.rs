@@ -1,9 +1,24 @@
 //! Builds transcripts for the tests. The lab has those of the real harnesses.
 
+mod computer;
+mod edit_tools;
 mod reading;
 mod searching;
 
+use proptest::test_runner::{Config, RngSeed};
 use serde_json::{Value, json};
+
+/// Runs a fixed number of cases. `WHY_CASES` asks for more.
+fn seeded(cases: u32) -> Config {
+    let cases = std::env::var("WHY_CASES").map_or(cases, |cases| cases.parse().unwrap());
+    Config {
+        cases,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        max_shrink_iters: 60,
+        ..Config::default()
+    }
+}
 
 fn claude(role: &str, content: Value) -> Value {
     json!({"type": role, "message": {"content": content}})

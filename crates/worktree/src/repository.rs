@@ -2,7 +2,7 @@
 //! Spec: §11 "Shares", §11 "Answers"
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Read as _};
+use std::io::{self, Read as _, Seek as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -130,24 +130,30 @@ impl Repository {
         other.root_commit.get_or_init(find).as_ref().is_some_and(|id| self.resolve(id).is_ok())
     }
 
-    /// Runs git, and returns at most `bytes` of its output.
-    pub fn read_start(&self, args: &[&str], bytes: u64) -> Result<String, RepositoryError> {
-        let (reader, writer) = io::pipe()?;
-        let mut git = self
-            .command(args)?
-            .stdout(writer)
-            .stderr(Stdio::null())
-            .spawn()
-            .with_path("run", &self.git)?;
+    /// Runs a prepared command, and returns at most `bytes` of its output.
+    pub fn read_start(&self, mut command: Command, bytes: u64) -> Result<String, RepositoryError> {
+        // A pipe for the errors could fill up while the output is read.
+        let mut errors = tempfile::tempfile()?;
+        command.stdout(Stdio::piped()).stderr(errors.try_clone()?);
+        let mut git = command.spawn().with_path("run", &self.git)?;
         let mut output = Vec::new();
         // Closing the pipe ends git.
-        reader.take(bytes).read_to_end(&mut output)?;
+        if let Some(pipe) = git.stdout.take() {
+            pipe.take(bytes).read_to_end(&mut output)?;
+        }
 
-        if !git.wait()?.success() && output.is_empty() {
-            // This fails too, with git's own words.
-            return self.run(args);
+        if !git.wait()?.success() && (output.len() as u64) < bytes {
+            let mut words = Vec::new();
+            errors.rewind()?;
+            errors.take(4_096).read_to_end(&mut words)?;
+            return Err(self.git_error(&words));
         }
         Ok(String::from_utf8_lossy(&output).into_owned())
+    }
+
+    fn git_error(&self, words: &[u8]) -> RepositoryError {
+        let words = String::from_utf8_lossy(words).trim().chars().take(ERROR_CHARS).collect();
+        RepositoryError::Git { root: self.root.clone(), words }
     }
 
     /// Prepares a command that runs no hook and fetches nothing.
@@ -169,9 +175,7 @@ impl Repository {
     pub fn output_of(&self, command: &mut Command) -> Result<String, RepositoryError> {
         let output = command.output().with_path("run", &self.git)?;
         if !output.status.success() {
-            let words = String::from_utf8_lossy(&output.stderr);
-            let words = words.trim().chars().take(ERROR_CHARS).collect();
-            return Err(RepositoryError::Git { root: self.root.clone(), words });
+            return Err(self.git_error(&output.stderr));
         }
         Ok(String::from_utf8_lossy(&output.stdout).trim_end_matches('\n').to_owned())
     }

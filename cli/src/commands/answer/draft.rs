@@ -15,7 +15,9 @@ use messaging_harness::provider::{Variables, own_variables};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_share::{DraftSources, RunnerSettings, SharedFiles};
-use messaging_transcripts::FoundConversation;
+use messaging_transcripts::{
+    ChangeStory, FoundConversation, MatchBasis, PassageSize, write_for_model,
+};
 use messaging_worktree::repository::Repository;
 use tokio::io::AsyncWriteExt as _;
 
@@ -23,12 +25,12 @@ use super::question::WaitingQuestion;
 use crate::address::own_person;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::passages::{Passages, format_day};
+use crate::passages::format_day;
 use crate::render::safe_line;
 use crate::shares::RunnerJob;
 
 pub(super) struct DraftRunner<'a> {
-    passages: &'a Passages,
+    story: &'a ChangeStory,
     best: &'a FoundConversation,
     settings: RunnerSettings,
     owner: String,
@@ -38,13 +40,9 @@ impl<'a> DraftRunner<'a> {
     /// Finds the harness and its provider. Nothing is sent yet.
     pub(super) async fn prepare(
         context: &CliContext,
-        passages: &'a Passages,
+        story: &'a ChangeStory,
+        best: &'a FoundConversation,
     ) -> Result<Self, CliError> {
-        let best = passages
-            .found
-            .conversations
-            .first()
-            .ok_or(CliError::new(Code::NotFound, "there is no conversation"))?;
         let mut variables = own_variables();
         variables.insert(
             "PATH".to_owned(),
@@ -54,17 +52,17 @@ impl<'a> DraftRunner<'a> {
             (name, Some(folder)) => variables.insert(name.to_owned(), folder),
             (name, None) => variables.remove(name),
         };
-        let files = SharedFiles::select(passages.repository.root(), Some("HEAD"), &[])?;
+        let files = SharedFiles::select(story.repository.root(), Some("HEAD"), &[])?;
         let settings =
             RunnerSettings::capture(best.saved.settings.harness, files, None, None, &variables)?;
 
         let link = context.connect().await?;
         let agents = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
-        check_provider(&Place::home(&context.home()?), &agents, passages, &settings, &variables)?;
+        check_provider(&Place::home(&context.home()?), &agents, story, &settings, &variables)?;
 
         let own = own_person(&link).await?;
         let owner = safe_line(&link.fetch_display_names(&own).await.typeable_name(&own));
-        Ok(Self { passages, best, settings, owner })
+        Ok(Self { story, best, settings, owner })
     }
 
     pub(super) fn describe(&self) -> String {
@@ -83,7 +81,7 @@ impl<'a> DraftRunner<'a> {
         question: &WaitingQuestion,
     ) -> Result<String, CliError> {
         let home = context.home()?;
-        let draft = Some(self.sources()?);
+        let draft = Some(self.sources());
         let job = ShareJob {
             settings: SharesFile::add(
                 &home,
@@ -105,61 +103,67 @@ impl<'a> DraftRunner<'a> {
             .map_err(|why| CliError::local_failure(why.into_untrusted(), "write the answer."))?;
 
         let others = if self.conversations().count() > 1 { " and others" } else { "" };
-        let doubt =
-            if self.best.basis.is_guess() { ", which may not have made the change" } else { "" };
+        let doubt = if self.best.basis.is_guess() || self.best.basis == MatchBasis::Committed {
+            ", which may not have made the change"
+        } else {
+            ""
+        };
         Ok(format!(
             "{}\n\n(Drafted from a conversation of {}{others}{doubt}. {} read this answer.)",
             text.as_untrusted(),
-            format_day(self.best.time()),
+            format_day(self.best.at),
             self.owner
         ))
     }
 
     /// Lists the conversations of the runner's own account. Those of another must not reach its provider.
     fn conversations(&self) -> impl Iterator<Item = &FoundConversation> {
-        self.passages
-            .found
+        self.story
             .conversations
             .iter()
             .filter(|found| found.saved.settings == self.best.saved.settings)
     }
 
-    fn sources(&self) -> Result<DraftSources, CliError> {
-        let Passages { repository, query, .. } = self.passages;
-        let with_heading = |found: &FoundConversation, text: String| {
-            let basis = if found.basis.is_guess() {
-                "is only a guess, and may be about something else"
-            } else {
-                "made the change"
-            };
-            format!("[This conversation of {} {basis}.]\n{text}", format_day(found.time()))
-        };
-        let commit = query.change.commit.as_ref().map(|commit| {
-            commit
-                .diff(repository)
-                .map(|diff| format!("{} {}\n\n{diff}", commit.id, commit.subject))
-        });
+    fn sources(&self) -> DraftSources {
+        let ChangeStory { repository, change, words, .. } = self.story;
+        let mut commit_text = None;
+        if let Some(change) = change
+            && let Some(commit) = &change.commit
+        {
+            // A partial clone may lack the diff, and the conversations are still worth a draft.
+            let patch = change.patch(repository).unwrap_or_default();
+            commit_text = Some(format!("{} {}\n\n{patch}", commit.id, commit.subject));
+        }
 
-        Ok(DraftSources {
+        let passage = self.best.for_model().passage(words, PassageSize::default());
+        let to_text = |found: &FoundConversation| {
+            heading_for_model(found) + &found.for_model().to_text(&self.owner)
+        };
+        DraftSources {
             owner: self.owner.clone(),
-            passage: with_heading(
-                self.best,
-                self.best.dialogue.passage_text(&query.words, &self.owner),
-            ),
-            dialogues: self
-                .conversations()
-                .map(|found| with_heading(found, found.dialogue.to_text(&self.owner)))
-                .collect(),
-            commit: commit.transpose()?,
-        })
+            passage: heading_for_model(self.best) + &write_for_model(&passage, &self.owner),
+            dialogues: self.conversations().map(to_text).collect(),
+            commit: commit_text,
+        }
     }
+}
+
+fn heading_for_model(found: &FoundConversation) -> String {
+    let basis = match found.basis {
+        MatchBasis::Line | MatchBasis::Commit => "made the change",
+        MatchBasis::Committed => "committed the change, and may not have written it",
+        MatchBasis::Words | MatchBasis::Window => {
+            "is only a guess, and may be about something else"
+        }
+    };
+    format!("[This conversation of {} {basis}.]\n", format_day(found.at))
 }
 
 /// Fails if a window in the repository, with the same settings folder, may have used another provider or account.
 fn check_provider(
     place: &Place,
     agents: &[AgentView],
-    passages: &Passages,
+    story: &ChangeStory,
     settings: &RunnerSettings,
     variables: &Variables,
 ) -> Result<(), CliError> {
@@ -188,9 +192,9 @@ fn check_provider(
             None => "an unknown provider".to_owned(),
         };
         // A worktree may have been removed since.
-        if passages.found.conversations.iter().any(|found| found.saved.folder == folder)
+        if story.conversations.iter().any(|found| found.saved.folder == folder)
             || Repository::root_of(&folder)
-                .is_some_and(|root| passages.repository.shares_history_with(root))
+                .is_some_and(|root| story.repository.shares_history_with(root))
         {
             return Err(CliError::new(
                 Code::Forbidden,

@@ -3,21 +3,25 @@
 //!
 //! Only a key that is typed after the whole text has appeared sends it. No flag or setting skips that.
 
-use messaging_actions::wording::count_with_noun;
+use std::time::{Duration, Instant};
+
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
 use messaging_runtime::files;
-use std::time::{Duration, Instant};
+use messaging_transcripts::ChangeStory;
 
 use super::draft::DraftRunner;
 use super::question::WaitingQuestion;
 use super::sources;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::passages::Passages;
 use crate::render::{CliOutput, safe_line, wrap_with_prefix};
 use crate::screen::OutputSettings;
-use crate::{prompt, screen};
+use crate::why_page::{PageStyle, StoryPage};
+use crate::{pager, prompt, screen};
+
+/// The rows below the page.
+const MENU_ROWS: usize = 4;
 
 /// Shows the question, and then the person's `text` or else the passages.
 pub(super) async fn run(
@@ -27,14 +31,23 @@ pub(super) async fn run(
 ) -> Result<CliOutput, CliError> {
     let screen = OutputSettings::for_questions();
     let later = || CliOutput::declined().with_note("Nothing was sent. The question keeps waiting.");
-    context.print_to_stderr(&question.render(&screen));
+    let heading = question.render(&screen);
+    context.print_to_stderr(&heading);
     if let Some(text) = text {
         return Ok(review_text(context, question, text).await?.unwrap_or_else(later));
     }
 
-    let passages = show_first_passage(context, question).await;
-    let runner = match &passages {
-        Some(passages) => DraftRunner::prepare(context, passages)
+    let story = find_story(context, question).await;
+    let mut style = PageStyle::for_screen(OutputSettings { color: context.screen.color, ..screen });
+    style.height = style.height.saturating_sub(heading.lines().count() + MENU_ROWS);
+    let page = story.as_ref().map(|story| StoryPage::new(story, style));
+    if let Some(page) = &page {
+        context.print_to_stderr(&format!("\n{}\n", page.render(&[])));
+    }
+
+    let best = story.as_ref().and_then(|story| Some((story, story.conversations.first()?)));
+    let runner = match best {
+        Some((story, best)) => DraftRunner::prepare(context, story, best)
             .await
             .inspect_err(|fault| report(context, "No draft is possible", fault))
             .ok(),
@@ -43,15 +56,14 @@ pub(super) async fn run(
     let choices = [
         Some("[w] write an answer".to_owned()),
         runner.as_ref().map(|runner| format!("[d] {}", runner.describe())),
-        passages.is_some().then(|| "[m] more of it".to_owned()),
+        best.is_some().then(|| "[m] read all of it".to_owned()),
         question.exchange.answerable.then(|| "[n] deny".to_owned()),
         Some("[Enter] later".to_owned()),
     ];
     let menu = choices.into_iter().flatten().collect::<Vec<_>>().join("   ");
 
-    let mut depth = 0;
     loop {
-        let text = match (ask_menu(&menu).await?.as_str(), &passages, &runner) {
+        let text = match (ask_menu(&menu).await?.as_str(), &page, &runner) {
             ("" | "x", ..) => return Ok(later()),
             ("n", ..) if question.exchange.answerable => return question.deny(context).await,
             ("w", ..) => read_typed_answer(context).await?,
@@ -60,10 +72,10 @@ pub(super) async fn run(
                 .await
                 .inspect_err(|fault| report(context, "There is no draft", fault))
                 .unwrap_or_default(),
-            ("m", Some(passages), _) => {
-                depth += 1;
-                for found in &passages.found.conversations {
-                    context.print_to_stderr(&passages.render(&screen, found, depth));
+            ("m", Some(page), _) if best.is_some() => {
+                let text = page.render_full();
+                if !pager::show_coloured(context, &text) {
+                    context.print_to_stderr(&text);
                 }
                 continue;
             }
@@ -75,27 +87,16 @@ pub(super) async fn run(
     }
 }
 
-/// Returns the passages if there are any. After a failure, the person can still write an answer.
-async fn show_first_passage(context: &CliContext, question: &WaitingQuestion) -> Option<Passages> {
-    let found = sources::find(context, question)
+/// After a failure, the person can still write an answer.
+async fn find_story(context: &CliContext, question: &WaitingQuestion) -> Option<ChangeStory> {
+    let story = sources::find(context, question)
         .await
         .inspect_err(|fault| report(context, "Your conversations were not searched", fault))
         .ok()?;
-    let Some(passages) = found else {
+    if story.is_none() {
         context.print_to_stderr("There is no repository whose conversations could be searched.\n");
-        return None;
-    };
-
-    context.print_to_stderr(&passages.render_limits());
-    let (best, others) = passages.found.conversations.split_first()?;
-    context.print_to_stderr(&passages.render(&OutputSettings::for_questions(), best, 0));
-    if !others.is_empty() {
-        context.print_to_stderr(&format!(
-            "[m] and a draft also have {}.\n",
-            count_with_noun(others.len() as u64, "other conversation")
-        ));
     }
-    Some(passages)
+    story
 }
 
 /// Shows a text until the person sends or discards it. Returns `None` if nothing was sent.

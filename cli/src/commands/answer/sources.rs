@@ -7,22 +7,21 @@ use std::path::{Path, PathBuf};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_transcripts::{
-    CodeChange, CodeReference, CommitSummary, ConversationQuery, QuestionWords,
+    ChangeStory, CodeChange, CodeReference, CommitSummary, SearchWords, StoryQuery,
 };
 use messaging_worktree::repository::Repository;
 
 use super::question::WaitingQuestion;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::passages::{self, Passages};
-use crate::prompt;
 use crate::render::path::display_path;
+use crate::{passages, prompt};
 
 /// Returns `None` if there is no repository to search.
 pub(super) async fn find(
     context: &CliContext,
     question: &WaitingQuestion,
-) -> Result<Option<Passages>, CliError> {
+) -> Result<Option<ChangeStory>, CliError> {
     let catalog = passages::open_catalog(context).await?;
     let agents = context.connect().await?.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let folder_of = |agent: &AgentView| Some(PathBuf::from(agent.folder.as_ref()?.as_untrusted()));
@@ -41,7 +40,7 @@ pub(super) async fn find(
     let (repository, change) = match question.texts().find_map(|text| find_commit(&checkouts, text))
     {
         Some((repository, commit)) => {
-            (repository.clone(), CodeChange::of_commit(repository, commit, lines))
+            (repository.clone(), Some(CodeChange::of_commit(repository, commit, lines)))
         }
         None => {
             if question
@@ -60,18 +59,21 @@ pub(super) async fn find(
                 _ => choose_repository(checkouts, first, reference.as_ref()).await?,
             };
             let Some(repository) = chosen else { return Ok(None) };
-            (repository, CodeChange::default())
+            (repository, None)
         }
     };
 
-    let words = QuestionWords::about(first, &change, lines);
-    let query = ConversationQuery { change, words, window: question.content.conversation.clone() };
-    let mut passages = Passages::find(context, catalog, repository, query).await?;
+    // Without the commit, the file's name is all that says what "Why?" is about.
+    let file = lines.and_then(|lines| Path::new(&lines.path).file_stem()?.to_str());
+    let words = format!("{first} {}", if change.is_none() { file.unwrap_or_default() } else { "" });
+    let window = question.content.conversation.clone();
+    let query = StoryQuery { change, question: SearchWords::of(&words), window };
+    let mut story = passages::find_story(context, catalog, repository, query).await?;
     if !question.content.earlier.is_empty() {
-        passages.query.words =
-            QuestionWords::of(&format!("{} {first}", question.content.text.as_untrusted()));
+        story.words.question =
+            SearchWords::of(&format!("{} {first}", question.content.text.as_untrusted()));
     }
-    Ok(Some(passages))
+    Ok(Some(story))
 }
 
 fn open_checkouts(folders: impl Iterator<Item = PathBuf>) -> Vec<Repository> {

@@ -3,14 +3,26 @@
 
 use std::collections::BTreeMap;
 
+use messaging_core::time::Ms;
+use percent_encoding::percent_decode_str;
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
-use super::{FileEdit, Lenient, OpenCall, ReaderState, TranscriptEvent, number_after};
+use super::{
+    CommandRun, CopiedHistory, Lenient, OpenCall, ReaderState, TranscriptEvent, number_after,
+    parse_record,
+};
+use crate::diff::DiffHunk;
+use crate::edit::FileEdit;
+
+/// Each record that begins or describes an edit or a command has one of these.
+pub(super) const CALL_MARKERS: [&str; 3] = ["_call\"", "\"changes\"", "\"CommandExecution\""];
 
 #[derive(Deserialize)]
 struct CodexRecord {
     r#type: String,
     timestamp: String,
+    ordinal: Option<u64>,
     payload: CodexItem,
 }
 
@@ -22,19 +34,27 @@ struct CodexItem {
     id: Option<String>,
     call_id: Option<String>,
     item: Option<Box<CodexItem>>,
-    name: String,
-    status: String,
-    #[serde(alias = "message")]
-    text: String,
-    content: Vec<CodexItem>,
-    #[serde(alias = "arguments")]
-    input: String,
-    output: Lenient<String>,
+    name: Lenient,
+    status: Lenient,
+    source: Lenient,
+    text: Lenient,
+    message: Lenient,
+    content: Lenient<IgnoredAny, Lenient<CodexItem>>,
+    input: Lenient,
+    arguments: Lenient,
+    #[serde(alias = "aggregated_output")]
+    output: Lenient,
     changes: BTreeMap<String, CodexFileChange>,
     #[serde(alias = "cmd")]
-    command: Option<ShellCommand>,
+    command: Lenient<IgnoredAny, String>,
+    #[serde(alias = "workdir")]
+    cwd: Lenient,
     exit_code: Option<i64>,
+    started_at_ms: Option<Ms>,
+    questions: Option<Vec<AskedQuestion>>,
     answers: BTreeMap<String, ChosenAnswers>,
+    num_turns: usize,
+    goal: Option<ThreadGoal>,
 }
 
 #[derive(Default, Deserialize)]
@@ -46,11 +66,10 @@ struct CodexFileChange {
     move_path: Option<String>,
 }
 
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum ShellCommand {
-    Line(String),
-    Words(Vec<String>),
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct AskedQuestion {
+    question: String,
 }
 
 #[derive(Deserialize)]
@@ -58,126 +77,172 @@ struct ChosenAnswers {
     answers: Vec<String>,
 }
 
-pub(super) fn read(line: &[u8], state: &mut ReaderState) {
-    let Ok(CodexRecord { r#type, timestamp, payload }) = serde_json::from_slice(line) else {
-        return;
-    };
+#[derive(Deserialize)]
+struct ThreadGoal {
+    objective: String,
+}
+
+pub(super) fn read(line: &[u8], state: &mut ReaderState<'_>) -> serde_json::Result<()> {
+    let CodexRecord { r#type, timestamp, ordinal, mut payload } = parse_record(line)?;
     state.set_time(&timestamp);
+    let is_copied = match state.copied {
+        CopiedHistory::None => false,
+        CopiedHistory::BeforeOrdinal(first) => ordinal.is_some_and(|ordinal| ordinal < first),
+        CopiedHistory::Until(end) => state.at <= end,
+    };
+
     match (r#type.as_str(), payload.r#type.as_str()) {
-        ("event_msg", "item_completed") => read_item(*payload.item.unwrap_or_default(), state),
+        _ if is_copied => {}
+        ("event_msg", "task_started") => state.awaits_request = Some(true),
+        ("event_msg", "thread_rolled_back") => state.turns.rewind(payload.num_turns),
+        ("event_msg", "thread_goal_updated") => read_goal(payload.goal, state),
+        ("event_msg", "item_completed") => {
+            let item = *payload.item.take().unwrap_or_default();
+            read_item(CodexItem { started_at_ms: payload.started_at_ms, ..item }, state);
+        }
         ("event_msg", _) => read_item(payload, state),
         ("response_item", "function_call" | "custom_tool_call") => read_call(payload, state),
         ("response_item", "function_call_output" | "custom_tool_call_output") => {
-            read_result(payload, state)
+            read_result(payload, state);
+        }
+        _ => {}
+    }
+    Ok(())
+}
+
+/// Codex repeats the goal whenever its status or its cost changes.
+fn read_goal(goal: Option<ThreadGoal>, state: &mut ReaderState<'_>) {
+    if let Some(ThreadGoal { objective }) = goal
+        && objective != state.goal
+    {
+        state.add_prompt(&format!("/goal {objective}"));
+        state.goal = objective;
+    }
+}
+
+/// Reads an item, or the event that older versions wrote for it.
+fn read_item(mut item: CodexItem, state: &mut ReaderState<'_>) {
+    let id = item.call_id.take().or(item.id.take()).unwrap_or_default();
+    match item.r#type.as_str() {
+        "UserMessage" | "user_message" => {
+            if state.awaits_request == Some(false) {
+                state.add_aside(&item.into_text());
+            } else {
+                state.add_prompt(&item.into_text());
+                state.awaits_request = state.awaits_request.map(|_| false);
+            }
+        }
+        "AgentMessage" if item.questions.is_some() => {
+            state.events.push(TranscriptEvent::Question(item.into_text()));
+        }
+        "AgentMessage" | "agent_message" => {
+            state.events.push(TranscriptEvent::Agent(item.into_text()))
+        }
+        "Plan" => state.events.push(TranscriptEvent::Plan(item.into_text())),
+        "FileChange" | "patch_apply_end" if item.status.text == "completed" => {
+            let edits = item.changes.iter().map(|(path, change)| change.to_edit(path));
+            state.events.extend(edits.map(TranscriptEvent::Edit));
+            state.close_call(&id);
+        }
+        "CommandExecution" | "exec_command_end" if item.source.text == "user_shell" => {
+            state
+                .events
+                .push(TranscriptEvent::PersonsCommand(format!("!{}", item.into_run().text)));
+        }
+        "CommandExecution" if item.status.text != "declined" => {
+            state.events.push(TranscriptEvent::Command(item.into_run()));
+            state.close_call(&id);
         }
         _ => {}
     }
 }
 
-/// Reads an item, or the event that older versions wrote for it.
-fn read_item(item: CodexItem, state: &mut ReaderState) {
-    let parts = item.content.into_iter().filter(|part| part.r#type.eq_ignore_ascii_case("text"));
-    let texts = parts.map(|part| part.text).chain([item.text]);
-    match item.r#type.as_str() {
-        "UserMessage" | "user_message" => texts.for_each(|text| state.add_prompt(&text)),
-        "AgentMessage" | "agent_message" | "Plan" => {
-            state.events.extend(texts.map(TranscriptEvent::Agent))
+fn read_call(item: CodexItem, state: &mut ReaderState<'_>) {
+    let input = item.input.text + &item.arguments.text;
+    let arguments = serde_json::from_str::<CodexItem>(&input).ok();
+    let call = match (item.name.text.as_str(), arguments) {
+        ("apply_patch", arguments) => OpenCall::Edits(FileEdit::parse_codex_patch(
+            &arguments.map_or(input, |arguments| arguments.input.text),
+        )),
+        ("exec_command" | "shell" | "shell_command", Some(arguments)) => {
+            OpenCall::Command(CommandRun { started_at: Some(state.at), ..arguments.into_run() })
         }
-        "FileChange" | "patch_apply_end" if item.status == "completed" => {
-            state.events.extend(
-                item.changes
-                    .iter()
-                    .map(|(path, change)| TranscriptEvent::Edit(change.to_edit(path))),
-            );
+        ("request_user_input", arguments) => {
+            let questions = arguments.and_then(|arguments| arguments.questions).unwrap_or_default();
+            OpenCall::Question(questions.into_iter().map(|asked| asked.question).collect())
         }
-        "CommandExecution" if item.status != "declined" => {
-            let text = item.command.map(ShellCommand::into_line).unwrap_or_default();
-            state.events.push(TranscriptEvent::Command { text, exit_status: item.exit_code });
-        }
-        _ => return,
-    }
-    state.open_calls.remove(&item.call_id.or(item.id).unwrap_or_default());
-}
-
-fn read_call(item: CodexItem, state: &mut ReaderState) {
-    let arguments = serde_json::from_str::<CodexItem>(&item.input).ok();
-    let call = match (item.name.as_str(), arguments) {
-        ("apply_patch", arguments) => {
-            OpenCall::Edits(parse_patch(&arguments.map_or(item.input, |arguments| arguments.input)))
-        }
-        (
-            "exec_command" | "shell" | "shell_command",
-            Some(CodexItem { command: Some(command), .. }),
-        ) => OpenCall::Command(command.into_line()),
-        ("request_user_input", _) => OpenCall::Question,
         _ => return,
     };
     state.open_call(item.call_id.unwrap_or_default(), call);
 }
 
-fn read_result(item: CodexItem, state: &mut ReaderState) {
-    let output = item.output.or_default();
-    match state.open_calls.remove(&item.call_id.unwrap_or_default()) {
+fn read_result(item: CodexItem, state: &mut ReaderState<'_>) {
+    let output = item.output.text;
+    match state.close_call(&item.call_id.unwrap_or_default()) {
         Some(OpenCall::Edits(edits)) if output.contains("Success. Updated") => {
-            state.events.extend(edits.into_iter().map(TranscriptEvent::Edit))
+            state.events.extend(edits.into_iter().map(TranscriptEvent::Edit));
         }
-        Some(OpenCall::Command(text)) => {
+        Some(OpenCall::Command(run)) => {
             let header = output.split("\nOutput:").next().unwrap_or_default();
             let labels = ["\nProcess exited with code ", "\"exit_code\":", "Exit code: "];
             let exit_status = labels.iter().find_map(|label| number_after(header, label));
-            state.events.push(TranscriptEvent::Command { text, exit_status });
+            state.events.push(TranscriptEvent::Command(CommandRun { exit_status, output, ..run }));
         }
-        Some(OpenCall::Question) => {
+        Some(OpenCall::Question(questions)) => {
             let answers = serde_json::from_str::<CodexItem>(&output).unwrap_or_default().answers;
-            state.events.extend(
-                answers
-                    .into_values()
-                    .map(|chosen| TranscriptEvent::Person(chosen.answers.join("; "))),
-            );
+            let answers: Vec<_> = answers.into_values().flat_map(|chosen| chosen.answers).collect();
+            let words = answers.join("; ").replace("user_note: ", "");
+            state.events.extend([
+                TranscriptEvent::Question(questions.join("\n")),
+                TranscriptEvent::Person(words),
+            ]);
         }
-        Some(OpenCall::Edits(_)) | None => {}
+        Some(OpenCall::Edits(_) | OpenCall::NotebookCell(..)) | None => {}
     }
 }
 
-fn parse_patch(patch: &str) -> Vec<FileEdit> {
-    let mut edits: Vec<FileEdit> = Vec::new();
-    for line in patch.lines() {
-        match (
-            line.strip_prefix("*** ").and_then(|header| header.split_once(": ")),
-            edits.last_mut(),
-        ) {
-            (Some(("Move to", path)), Some(edit)) => path.clone_into(&mut edit.path),
-            (Some((_, path)), _) => edits.push(FileEdit::from_diff(path, [])),
-            (None, Some(edit)) => edit.add_diff_line(line),
-            (None, None) => {}
+impl CodexItem {
+    fn into_text(self) -> String {
+        let parts = self.content.items.into_iter().filter_map(|part| part.object);
+        let texts = parts
+            .filter(|part| part.r#type.eq_ignore_ascii_case("text"))
+            .map(|part| part.text.text);
+        texts.chain([self.text.text, self.message.text]).collect::<Vec<_>>().join("\n")
+    }
+
+    fn into_run(self) -> CommandRun {
+        let text = match &self.command.items[..] {
+            [] => self.command.text,
+            [_, flag, script] if ["-lc", "-c", "-Command"].contains(&flag.as_str()) => {
+                script.clone()
+            }
+            words => words.join(" "),
+        };
+        let folder =
+            match self.cwd.text.strip_prefix(if cfg!(windows) { "file:///" } else { "file://" }) {
+                Some(path) => percent_decode_str(path).decode_utf8_lossy().into_owned(),
+                None => self.cwd.text,
+            };
+        CommandRun {
+            text,
+            folder,
+            started_at: self.started_at_ms,
+            exit_status: self.exit_code,
+            output: self.output.text,
+            observed_edits: Vec::new(),
         }
     }
-    edits
 }
 
 impl CodexFileChange {
     fn to_edit(&self, path: &str) -> FileEdit {
         match self.r#type.as_str() {
-            "add" => FileEdit::replacing(path, "", &self.content),
-            "delete" => FileEdit::replacing(path, &self.content, ""),
-            _ => FileEdit::from_diff(
+            "add" => FileEdit::writing(path, &self.content),
+            "delete" => FileEdit::of_hunks(path, vec![DiffHunk::replacing(&self.content, "")]),
+            _ => FileEdit::of_hunks(
                 self.move_path.as_deref().unwrap_or(path),
-                self.unified_diff.lines(),
+                DiffHunk::parse_all(self.unified_diff.lines()),
             ),
-        }
-    }
-}
-
-impl ShellCommand {
-    fn into_line(self) -> String {
-        match self {
-            Self::Line(line) => line,
-            Self::Words(words) => match &words[..] {
-                [_, flag, script] if ["-lc", "-c", "-Command"].contains(&flag.as_str()) => {
-                    script.clone()
-                }
-                _ => words.join(" "),
-            },
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Streams the lines of a transcript, and can jump to the next one that has a text.
+//! Streams the lines of a transcript, and can jump to the next one that has one of some texts.
 //! Spec: §11 "Answers"
 
 use std::io::{self, Read};
@@ -16,6 +16,8 @@ pub(crate) struct RecordLines<R> {
     start: usize,
     whole: usize,
     filled: usize,
+    /// Where each text is next in the whole lines, or their end. It is stale once `start` has passed it.
+    positions: Vec<Option<usize>>,
     /// Whether a line was too long.
     pub(super) has_skipped: bool,
 }
@@ -28,25 +30,37 @@ impl<R: Read> RecordLines<R> {
             start: 0,
             whole: 0,
             filled: 0,
+            positions: Vec::new(),
             has_skipped: false,
         }
     }
 
-    /// Returns the next line, or the next one that has `text`.
-    pub(crate) fn next_with(&mut self, text: Option<&Finder<'_>>) -> io::Result<Option<&[u8]>> {
+    /// Returns the next line that has one of the texts. Each call passes the same ones, or none for any line.
+    pub(crate) fn next_with(&mut self, texts: &[Finder<'_>]) -> io::Result<Option<&[u8]>> {
         while self.start < self.whole || self.refill()? {
-            let offset = self.start;
-            let lines = &self.buffer[offset..self.whole];
-            let Some(found) = text.map_or(Some(0), |text| text.find(lines)) else {
+            let found = self.find_first(texts);
+            if found >= self.whole {
                 self.start = self.whole;
                 continue;
-            };
+            }
 
-            let start = memrchr(b'\n', &lines[..found]).map_or(0, |end| end + 1);
-            self.start += memchr(b'\n', &lines[found..]).map_or(lines.len(), |end| found + end + 1);
-            return Ok(Some(&self.buffer[offset + start..self.start]));
+            let before = &self.buffer[self.start..found];
+            let start = self.start + memrchr(b'\n', before).map_or(0, |end| end + 1);
+            let after = &self.buffer[found..self.whole];
+            self.start = memchr(b'\n', after).map_or(self.whole, |end| found + end + 1);
+            return Ok(Some(&self.buffer[start..self.start]));
         }
         Ok(None)
+    }
+
+    fn find_first(&mut self, texts: &[Finder<'_>]) -> usize {
+        self.positions.resize(self.positions.len().max(texts.len()), None);
+        let lines = &self.buffer[self.start..self.whole];
+        let positions = texts.iter().zip(&mut self.positions).map(|(text, position)| {
+            position.take_if(|position| *position < self.start);
+            *position.get_or_insert_with(|| self.start + text.find(lines).unwrap_or(lines.len()))
+        });
+        positions.min().unwrap_or(self.start)
     }
 
     /// Reads until there is a whole line. Returns false at the end.
@@ -54,6 +68,7 @@ impl<R: Read> RecordLines<R> {
         self.buffer.copy_within(self.whole..self.filled, 0);
         self.filled -= self.whole;
         self.start = 0;
+        self.positions.clear();
 
         let mut is_too_long = false;
         loop {

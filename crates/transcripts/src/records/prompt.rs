@@ -2,66 +2,197 @@
 //! Spec: §11 "Answers"
 
 use messaging_harness::note::is_own_work;
+use serde::Deserialize;
+
+use super::{AcceptedPlan, TranscriptEvent};
 
 /// How the prompts start that a harness writes and does not mark.
-const GENERATED: [&str; 5] = [
+const GENERATED: [&str; 7] = [
     "[Request interrupted",
     "Caveat: The messages below",
     "Stop hook feedback:",
     "This session is being continued from",
     "# AGENTS.md instructions",
+    "The user wants to clarify these questions",
+    "Tool loaded.",
 ];
-/// The elements whose text the person typed.
-const TYPED_ELEMENTS: [&str; 2] = ["command-name", "command-args"];
+/// The headings with which Codex's editor extension ends its list of open files.
+const REQUEST_HEADINGS: [&str; 2] = ["## My request for Codex:", "## My request:"];
 /// What follows more elements than this is dropped, which keeps the time linear.
 const MAX_ELEMENTS: usize = 32;
 
-pub(super) fn persons_words(prompt: &str) -> Option<String> {
-    // Codex's editor extension puts the open files first.
-    let has_context = prompt.trim_start().starts_with("# ");
-    let prompt =
-        if has_context { prompt.rsplit("## My request for Codex:").next()? } else { prompt };
-    let mut rest = prompt.trim();
-    if !is_own_work(rest) || GENERATED.iter().any(|start| rest.starts_with(start)) {
-        return None;
+#[derive(Default)]
+pub(super) struct ParsedPrompt {
+    pub(super) events: Vec<TranscriptEvent>,
+    /// False if the agent only goes on with the request before.
+    pub(super) begins_turn: bool,
+}
+
+/// A prompt, split into its text and the elements that we know.
+#[derive(Default)]
+struct PromptParts<'a> {
+    typed: Vec<&'a str>,
+    pasted: Vec<&'a str>,
+    command: Option<&'a str>,
+    shell_command: Option<&'a str>,
+    replies: Vec<QuestionReply>,
+    /// The prompt without its pastes, which may quote anything.
+    unpasted: String,
+}
+
+#[derive(Deserialize)]
+struct QuestionReply {
+    answer: String,
+}
+
+pub(super) fn parse(prompt: &str) -> ParsedPrompt {
+    let prompt = without_editor_context(prompt.trim());
+    if let Some(events) = parse_accepted_plan(prompt) {
+        return ParsedPrompt { events, begins_turn: false };
+    }
+    if prompt.is_empty() || GENERATED.iter().any(|start| prompt.starts_with(start)) {
+        return ParsedPrompt::default();
     }
 
-    let mut words = Vec::new();
-    for _ in 0..MAX_ELEMENTS {
-        let Some((start, name)) = first_added_element(rest) else {
-            words.push(rest.trim());
-            break;
-        };
-        words.push(rest[..start].trim());
-
-        // The last closing tag counts, because the element may quote one.
-        let Some((element, after)) = rest[start..].rsplit_once(&format!("</{name}>")) else {
-            if is_always_added(name) {
-                break;
-            }
-            // The person has only mentioned a tag.
-            let (tag, after) =
-                rest[start..].split_at(rest[start..].find('>').unwrap_or(name.len()) + 1);
-            words.push(tag);
-            rest = after;
-            continue;
-        };
-        if TYPED_ELEMENTS.contains(&name) {
-            words.extend(element.split_once('>').map(|(_, text)| text.trim()));
-        }
-        rest = after.trim_start();
+    let parts = PromptParts::of(prompt);
+    // The work that a message begins was not requested by the person's last prompt.
+    if !parts.unpasted.trim().is_empty() && !is_own_work(parts.unpasted.trim()) {
+        return ParsedPrompt { events: Vec::new(), begins_turn: true };
     }
 
-    words.retain(|text| !text.is_empty());
-    let is_bare_command = words.len() == 1 && prompt.contains("<command-name>");
-    let mut text = words.join(" ");
+    let mut typed =
+        parts.command.into_iter().chain(parts.typed.iter().copied()).collect::<Vec<_>>().join(" ");
     // A worker's prompt ends with our note.
-    if let Some(note) = text.rfind("[messaging: ")
-        && text[note..].contains("key=")
+    if let Some(note) = typed.rfind("[messaging: ")
+        && typed[note..].contains("key=")
     {
-        text.truncate(note);
+        typed.truncate(note);
     }
-    (!text.is_empty() && !is_bare_command).then_some(text)
+
+    // A skill's name comes first. A command of the harness itself, such as `/clear`, says nothing without arguments.
+    let is_bare_command = parts.typed.is_empty() && prompt.starts_with("<command-name>");
+    let mut events: Vec<_> =
+        parts.pasted.iter().map(|text| TranscriptEvent::Pasted((*text).to_owned())).collect();
+    if !typed.is_empty() && !is_bare_command {
+        events.push(TranscriptEvent::Person(typed));
+    }
+
+    let begins_turn = !events.is_empty();
+    events.extend(
+        parts.shell_command.map(|line| TranscriptEvent::PersonsCommand(format!("!{line}"))),
+    );
+    events.extend(parts.replies.into_iter().map(|reply| TranscriptEvent::Person(reply.answer)));
+    ParsedPrompt { events, begins_turn }
+}
+
+fn without_editor_context(prompt: &str) -> &str {
+    let ends =
+        REQUEST_HEADINGS.iter().filter_map(|heading| Some(prompt.rfind(heading)? + heading.len()));
+    match ends.max() {
+        Some(end) if prompt.starts_with('#') || prompt.starts_with("<in-app") => {
+            prompt[end..].trim()
+        }
+        _ => prompt,
+    }
+}
+
+/// Reads the prompt with which a harness begins a new conversation, after the person has accepted a plan with "clear context".
+fn parse_accepted_plan(prompt: &str) -> Option<Vec<TranscriptEvent>> {
+    let to_event = |text: &str, path: &str| {
+        TranscriptEvent::AcceptedPlan(AcceptedPlan {
+            text: text.trim().to_owned(),
+            path: path.to_owned(),
+        })
+    };
+    if let Some(rest) = prompt.strip_prefix("Read the approved plan at ") {
+        return Some(vec![to_event("", rest.strip_suffix(" and implement it.")?)]);
+    }
+    if prompt.starts_with("A previous agent produced the plan below") {
+        return Some(vec![to_event(prompt.split_once("\n\n")?.1, "")]);
+    }
+
+    let rest = prompt.strip_prefix("Implement the following plan:\n")?;
+    let (rest, feedback) =
+        rest.rsplit_once("\n\nUser feedback on this plan: ").unwrap_or((rest, ""));
+    let (plan, note) = rest.rsplit_once("\n\nIf you need specific details from before")?;
+    let path = note.split_once("transcript at: ").and_then(|(_, path)| path.lines().next());
+    Some(vec![
+        to_event(plan, path.unwrap_or_default()),
+        TranscriptEvent::Person(feedback.to_owned()),
+    ])
+}
+
+impl<'a> PromptParts<'a> {
+    fn of(prompt: &'a str) -> Self {
+        let mut parts = Self::default();
+        let mut rest = prompt;
+        for _ in 0..MAX_ELEMENTS {
+            let Some((start, name)) = first_added_element(rest) else {
+                parts.add_typed(rest);
+                return parts;
+            };
+            parts.add_typed(&rest[..start]);
+            rest = &rest[start..];
+
+            let (tag, after_tag) = rest.split_at(rest.find('>').unwrap_or(name.len()) + 1);
+            match split_element(tag, name, after_tag) {
+                Some((content, after)) => {
+                    parts.add_element(name, content);
+                    if name != "pasted_content" {
+                        parts.unpasted += &rest[..rest.len() - after.len()];
+                    }
+                    rest = after.trim_start();
+                }
+                None if is_always_added(name) => break,
+                // The person has only mentioned a tag.
+                None => {
+                    parts.add_typed(tag);
+                    rest = after_tag;
+                }
+            }
+        }
+        parts.unpasted += rest;
+        parts
+    }
+
+    fn add_typed(&mut self, text: &'a str) {
+        self.unpasted += text;
+        if !text.trim().is_empty() {
+            self.typed.push(text.trim());
+        }
+    }
+
+    fn add_element(&mut self, name: &str, content: &'a str) {
+        match name {
+            "command-name" => self.command = Some(content.trim()),
+            "command-args" if !content.trim().is_empty() => {
+                let arguments = Self::of_arguments(content);
+                self.typed.extend(arguments.typed);
+                self.pasted.extend(arguments.pasted);
+            }
+            "pasted_content" => self.pasted.push(content.trim()),
+            "bash-input" => self.shell_command = Some(content.trim()),
+            "send_user_message_question_reply" => {
+                self.replies = serde_json::from_str(content).unwrap_or_default();
+            }
+            _ => {}
+        }
+    }
+
+    /// A command's arguments can have a paste, but no further command.
+    fn of_arguments(content: &'a str) -> Self {
+        if content.contains("<command-args") {
+            return Self { typed: vec![content.trim()], ..Self::default() };
+        }
+        Self::of(content)
+    }
+}
+
+/// Splits the text after an opening tag into the element's content and the rest.
+fn split_element<'a>(tag: &str, name: &str, text: &'a str) -> Option<(&'a str, &'a str)> {
+    // Claude Code repeats a random id in the closing tag. Otherwise the last one counts, because the element may quote one.
+    let with_id = tag.contains(" id=").then(|| text.split_once(&format!("</{}", &tag[1..])));
+    with_id.flatten().or_else(|| text.rsplit_once(&format!("</{name}>")))
 }
 
 /// Finds a tag such as `<ide_selection>` at the start of a line. A person who writes `Vec<u8>` or `<div>` keeps it.

@@ -7,11 +7,10 @@ use messaging_share::ShareHarness::{ClaudeCode, Codex};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
-use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
-use super::{claude, claude_call, codex, codex_call, codex_item, to_lines, with};
-use crate::{CodeReference, Dialogue, LineRange, QuestionWords};
+use super::{claude, claude_call, codex, codex_call, codex_item, seeded, to_lines, with};
+use crate::{CodeReference, Dialogue, LineRange, PassageSize, PassageWords, SearchWords};
 
 const KEPT: &str = "KEPT";
 const DROPPED: &str = "DROPPED";
@@ -34,6 +33,11 @@ fn prompts(secret: &str) -> Vec<String> {
              <command-args>{KEPT}</command-args>"
         ),
         format!("# Context from my IDE setup:\n{secret}\n## My request for Codex:\n{KEPT}"),
+        format!("# Files mentioned by the user:\n{secret}\n## My request:\n{KEPT}"),
+        format!(
+            "<pasted_content id=\"a1\">\nMessaging: {KEPT}\n</pasted_content id=\"a1\">\n {KEPT}"
+        ),
+        format!("<bash-input>echo {KEPT}</bash-input>"),
         format!("{KEPT}\n\n[messaging: key={secret}]"),
         format!("{KEPT} postgres://bob:{DROPPED}@db/shop"),
         format!("look at\n<price-tag> and [messaging: {KEPT}"),
@@ -54,7 +58,17 @@ fn claude_records(secret: &str) -> Vec<Vec<Value>> {
         claude_call("mcp__db__query", json!({"command": secret, "plan": secret}), secret, false);
     other_tool[1]["toolUseResult"] = json!({"answers": {"Which?": secret}});
 
+    let mut approval = claude_call("Write", json!({"file_path": "a"}), secret, false);
+    approval[1]["message"]["content"]
+        .as_array_mut()
+        .unwrap()
+        .push(json!({"type": "text", "text": KEPT}));
+    let local_command =
+        format!("<command-name>/model</command-name>\n<command-args>{KEPT}</command-args>");
+
     vec![
+        approval,
+        vec![json!({"type": "system", "subtype": "local_command", "content": local_command})],
         prompts(secret).iter().map(|text| claude("user", json!(text))).collect(),
         flagged.into(),
         question,
@@ -93,7 +107,7 @@ fn claude_records(secret: &str) -> Vec<Vec<Value>> {
             true,
         ),
         claude_call("Read", json!({"file_path": secret}), &format!("{REJECTION}{secret}"), false),
-        claude_call("ExitPlanMode", json!({"plan": KEPT}), secret, false),
+        claude_call("ExitPlanMode", json!({"plan": format!("{KEPT} PLAN")}), secret, false),
     ]
 }
 
@@ -120,7 +134,7 @@ fn codex_records(secret: &str) -> Vec<Vec<Value>> {
             .into(),
         vec![
             codex("compacted", json!({"message": secret})),
-            codex_item(json!({"type": "Plan", "text": KEPT})),
+            codex_item(json!({"type": "Plan", "text": format!("{KEPT} PLAN")})),
             codex_item(
                 json!({"type": "FileChange", "status": "completed", "changes": {KEPT: {"type": "add", "content": secret}}}),
             ),
@@ -143,7 +157,7 @@ fn codex_records(secret: &str) -> Vec<Vec<Value>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(seeded(48))]
 
     #[test]
     fn no_dropped_part_reaches_a_screen_or_a_model(
@@ -153,14 +167,27 @@ proptest! {
         let secret = pieces.iter().fold(DROPPED.to_owned(), |text, piece| text + piece + DROPPED);
         for (harness, kinds) in [(ClaudeCode, claude_records(&secret)), (Codex, codex_records(&secret))] {
             let records: String = order.iter().map(|index| to_lines(&kinds[index % kinds.len()])).collect();
+            // A plan that is repeated in one turn counts once.
+            let records = records.split("PLAN").zip(0..).fold(String::new(), |text, (part, number)| format!("{text}{}{part}", if number > 0 { number.to_string() } else { String::new() }));
             let transcript = format!("{DROPPED}\n{records}{{\"type\":\"user\",\"message\":\"{DROPPED}");
-            let mut dialogue = Dialogue::default();
-            dialogue.read(harness, transcript.as_bytes(), false).unwrap();
+            let dialogue = Dialogue::of_transcript(harness, transcript.as_bytes());
 
             let for_model = dialogue.to_text("Bob");
-            let for_screen = [0, 1, 9].map(|depth| dialogue.passage(&QuestionWords::of("kept dropped"), depth));
+            let words = PassageWords { question: SearchWords::of("kept dropped"), ..PassageWords::default() };
+            let for_screen = [dialogue.passage(&words, PassageSize::default()), dialogue.entries().collect()];
             prop_assert!(!format!("{for_model}{for_screen:?}").contains(DROPPED), "{}", for_model);
             prop_assert_eq!(for_model.matches(KEPT).count(), transcript.matches(KEPT).count(), "{}", for_model);
+        }
+    }
+
+    #[test]
+    fn half_a_character_loses_no_record(pieces in vec(select(vec![&br"\ud83d"[..], br"\ude00", br"\ud83d\ude00", br"\\ud83d", b"\xff", b"\xe4\xb8", br"\n"]), 1..5)) {
+        for (harness, record) in [(ClaudeCode, claude("user", json!("KEPT CUT"))), (Codex, codex("event_msg", json!({"type": "user_message", "message": "KEPT CUT"})))] {
+            let line = to_lines(&[record]);
+            let (before, after) = line.split_once("CUT").unwrap();
+            let bytes = [before.as_bytes(), &pieces.concat(), after.as_bytes()].concat();
+            let dialogue = Dialogue::of_transcript(harness, &bytes[..]);
+            prop_assert!(dialogue.to_text("Bob").starts_with("Bob: KEPT") && !dialogue.is_cut);
         }
     }
 
@@ -180,20 +207,9 @@ fn an_overlong_line_is_skipped_and_reported() {
     let after = format!("\n{prompt}");
     for extra in [0, 1, 70_000] {
         let long = std::io::repeat(b'x').take((16 << 20) + extra);
-        let mut dialogue = Dialogue::default();
-        dialogue
-            .read(ClaudeCode, prompt.as_bytes().chain(long).chain(after.as_bytes()), false)
-            .unwrap();
+        let input = prompt.as_bytes().chain(long).chain(after.as_bytes());
+        let dialogue = Dialogue::of_transcript(ClaudeCode, input);
         assert!(dialogue.is_cut);
         assert_eq!(dialogue.to_text("Bob").matches(KEPT).count(), 2);
-    }
-}
-
-#[test]
-fn a_place_is_read_as_other_programs_write_it() {
-    for typed in
-        ["a.py:7", " a.py:7: ", "a.py:7:12", "a.py#L7", "a.py#L7-L7", "a.py:7–7", "a.py:7,7"]
-    {
-        assert_eq!(LineRange::parse(typed).unwrap().to_string(), "a.py:7", "{typed}");
     }
 }

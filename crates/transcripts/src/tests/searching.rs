@@ -1,314 +1,377 @@
 //! Which conversation a line leads to, in real repositories.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use messaging_share::ShareError;
 use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
 use messaging_worktree::repository::Repository;
 use serde_json::{Value, json};
 
-use super::{claude, claude_call, codex, codex_call, codex_item, to_lines, with};
-use crate::{
-    ConversationQuery, FoundConversations, LineRange, MatchBasis, QuestionWords, SettingsFolder,
-    TranscriptCatalog, blame, find_conversations,
-};
+use super::computer::ComputerFixture;
+use super::edit_tools::{LineEdit, TOOLS};
+use super::{claude, claude_call, codex_call};
+use crate::{ChangeStory, MatchBasis, SearchWords, StoryQuery};
 
 const LINE: &str = "return fetch_price(item, cached=False)";
-const COMMIT_HOUR: u8 = 15;
+const THREE_LINES: &str =
+    "def fetch_price(item):\n    validate_item(item)\n    return database.lookup(item)\n";
+const NOTHING: [&str; 0] = [];
 
-/// A repository `shop`, whose last commit has `LINE` in another format, and a short line.
-struct Computer {
-    home: PathBuf,
-    _folder: tempfile::TempDir,
+fn write(path: &str, text: &str) -> (ShareHarness, Vec<Value>) {
+    (ClaudeCode, claude_call("Write", json!({"file_path": path, "content": text}), "", false))
 }
 
-fn git(folder: &Path, line: &str) {
-    let mut command = Command::new("git");
-    command
-        .current_dir(folder)
-        .env("GIT_CONFIG_GLOBAL", "/dev/null")
-        .env("GIT_COMMITTER_DATE", time(COMMIT_HOUR));
-    let output = command
-        .args(["-c", "user.name=Bob", "-c", "user.email=bob@example.org"])
-        .args(line.split(' '))
-        .output()
-        .unwrap();
-    assert!(output.status.success(), "{line}: {output:?}");
+fn bash(command: &str, output: &str) -> (ShareHarness, Vec<Value>) {
+    (
+        ClaudeCode,
+        claude_call("Bash", json!({"command": command}), output, output.starts_with("Exit code")),
+    )
 }
 
-fn time(hour: u8) -> String {
-    format!("2026-12-12T{hour}:00:00Z")
-}
-
-/// Returns each way in which an agent writes `LINE`.
-fn edits() -> Vec<(ShareHarness, Vec<Value>)> {
-    let mut part_of_line = claude_call(
-        "Edit",
-        json!({"file_path": "price.py", "old_string": "True", "new_string": "False"}),
-        "",
-        false,
-    );
-    part_of_line[1]["toolUseResult"] =
-        json!({"filePath": "price.py", "structuredPatch": [{"lines": [format!("+{LINE}")]}]});
-    let shell = format!("cat > price.py <<END\n{LINE}\nEND");
-    vec![
-        (
-            ClaudeCode,
-            claude_call("Write", json!({"file_path": "price.py", "content": LINE}), "", false),
-        ),
-        (ClaudeCode, part_of_line),
-        (ClaudeCode, claude_call("Bash", json!({"command": shell}), "", false)),
-        (
-            Codex,
-            vec![codex_item(
-                json!({"type": "FileChange", "status": "completed", "changes": {"price.py": {"unified_diff": format!("+{LINE}")}}}),
-            )],
-        ),
-        (
-            Codex,
-            vec![codex_item(json!({"type": "CommandExecution", "command": ["sh", "-c", shell]}))],
-        ),
-        (
-            Codex,
-            codex_call(
-                "apply_patch",
-                &format!("*** Update File: price.py\n+{LINE}"),
-                "Success. Updated",
-            ),
-        ),
-    ]
-}
-
-impl Computer {
-    fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let home = messaging_runtime::files::real(folder.path()).unwrap();
-        for name in ["shop", "other"] {
-            git(&home, &format!("init {name}"));
-            git(&home.join(name), &format!("commit --allow-empty -m {name}"));
-        }
-        fs::write(
-            home.join("shop/price.py"),
-            "\treturn fetch_price( item, cached = False )\r\nx = 1\n",
-        )
-        .unwrap();
-        git(&home, "-C shop add .");
-        git(&home, "-C shop commit -m Change");
-        Self { home, _folder: folder }
-    }
-
-    /// Saves a conversation. One whose name starts with `agent-` is a subagent of `right`.
-    fn save(
-        &self,
-        name: &str,
-        folder: &str,
-        hour: u8,
-        (harness, records): &(ShareHarness, Vec<Value>),
-    ) {
-        let cwd = self.home.join(folder);
-        let source = name
-            .starts_with("agent-")
-            .then(|| json!({"subagent": {"thread_spawn": {"parent_thread_id": "right"}}}));
-        let prompt = format!("Refunds fail in {name}.");
-        let (place, start) = match harness {
-            ClaudeCode => (
-                "projects",
-                vec![json!({"cwd": cwd, "sessionId": "right"}), claude("user", json!(prompt))],
-            ),
-            Codex => (
-                "archived_sessions",
-                vec![
-                    codex("session_meta", json!({"cwd": cwd, "id": name, "source": source})),
-                    codex("event_msg", json!({"type": "user_message", "message": prompt})),
-                ],
-            ),
-        };
-
-        let records: Vec<_> = start
-            .iter()
-            .chain(records)
-            .map(|record| with(record.clone(), "timestamp", json!(time(hour))))
-            .collect();
-        fs::create_dir_all(self.home.join(place)).unwrap();
-        fs::write(self.home.join(format!("{place}/{name}.jsonl")), to_lines(&records)).unwrap();
-    }
-
-    fn search(&self, checkout: &str, place: &str) -> Result<FoundConversations, ShareError> {
-        let repository = Repository::containing(&self.home.join(checkout))?;
-        let change = blame(&repository, &LineRange::parse(place).unwrap())?.change;
-        let folders =
-            [ClaudeCode, Codex].map(|harness| SettingsFolder { harness, path: self.home.clone() });
-        let query =
-            ConversationQuery { change, words: QuestionWords::of("Why the refund?"), window: None };
-        find_conversations(&TranscriptCatalog::read(&folders), &repository, &query)
-    }
-
-    fn why(&self, place: &str) -> Vec<(String, MatchBasis)> {
-        self.search("shop", place)
-            .unwrap()
-            .conversations
-            .into_iter()
-            .map(|found| (found.saved.id, found.basis))
-            .collect()
-    }
+fn replacement<'a>(old: &'a str, new: &'a str) -> LineEdit<'a> {
+    LineEdit { path: "src/price.py", before: &[], old: Some(old), new, after: &[] }
 }
 
 #[test]
 fn the_last_writer_before_the_commit_wins_in_any_checkout_of_the_repository() {
-    for edit in edits() {
-        let computer = Computer::new();
-        git(&computer.home, "clone shop clone");
-        git(&computer.home, "-C shop worktree add ../worktree");
-        computer.save("earlier", "shop", 10, &edit);
-        computer.save("later", "shop", COMMIT_HOUR + 1, &edit);
-        computer.save("elsewhere", "other", 14, &edit);
-        computer.save(
-            "rejected",
-            "shop",
-            14,
-            &(
-                ClaudeCode,
-                claude_call(
-                    "Write",
-                    json!({"file_path": "price.py", "content": LINE}),
-                    "No.",
-                    true,
-                ),
-            ),
-        );
-        computer.save("gone", "deleted", 14, &edit);
-        for (number, (tool, input, output)) in [
-            ("Bash", json!({"command": format!("grep '{LINE}' price.py > hits")}), ""),
-            (
-                "Bash",
-                json!({"command": format!("cd no && echo '{LINE}' > price.py")}),
-                "Exit code 1",
-            ),
-        ]
-        .into_iter()
-        .chain(
-            ["tests/price.py", "test_price.py", "price.pyi", "../price.py"].into_iter().flat_map(
-                |path| {
-                    [
-                        ("Bash", json!({"command": format!("echo '{LINE}' > {path}")}), ""),
-                        (
-                            "Bash",
-                            json!({"command": format!("cat > {path} <<END\n{LINE}\nEND")}),
-                            "",
-                        ),
-                        ("Write", json!({"file_path": path, "content": LINE}), ""),
-                    ]
-                },
-            ),
-        )
-        .enumerate()
-        {
-            computer.save(
-                &number.to_string(),
-                "shop",
-                14,
-                &(ClaudeCode, claude_call(tool, input, output, !output.is_empty())),
-            );
-        }
+    let computer = ComputerFixture::new();
+    computer.git("clone . ../../clone");
+    computer.git("worktree add ../../worktree");
+    computer.save("earlier", "acme/shop", &write("price.py", LINE));
+    let hour = computer.hour.get();
+    computer.tick();
 
-        for folder in ["shop", "clone", "worktree", "shop/worktrees/deleted"] {
-            computer.save("right", folder, 12, &edit);
-            assert_eq!(
-                computer.why("price.py:1"),
-                [("right".to_owned(), MatchBasis::Line)],
-                "{folder} {edit:?}"
-            );
-            assert_eq!(
-                computer.why("price.py:2"),
-                [("right".to_owned(), MatchBasis::Commit)],
-                "{folder} {edit:?}"
-            );
+    computer.save("elsewhere", "other", &write("price.py", LINE));
+    computer.save("gone", "deleted", &write("price.py", LINE));
+    computer.save(
+        "failed",
+        "acme/shop",
+        &bash(&format!("cd no && echo '{LINE}' > price.py"), "Exit code 1"),
+    );
+    computer.save("remover", "acme/shop", &bash(&format!("sed -i 's/{LINE}/pass/' price.py"), ""));
+    for (number, path) in
+        ["tests/price.py", "test_price.py", "price.pyi", "../price.py"].iter().enumerate()
+    {
+        computer.save(&format!("tool{number}"), "acme/shop", &write(path, LINE));
+        computer.save(
+            &format!("shell{number}"),
+            "acme/shop",
+            &bash(&format!("cat > {path} <<END\n{LINE}\nEND"), ""),
+        );
+    }
+    computer.commit_file(
+        "price.py",
+        "\treturn fetch_price( item, cached = False );\r\nx = 1\n",
+        "Change",
+    );
+    computer.save("later", "acme/shop", &write("price.py", LINE));
+
+    for folder in ["acme/shop", "clone", "worktree", "acme/shop/worktrees/deleted"] {
+        for command in [
+            "echo 'TEXT' >price.py",
+            "printf '%s\\n' 'TEXT' | tee -a price.py",
+            "cd $ROOT; cat <<-END >price.py\nTEXT\nEND",
+        ] {
+            computer.hour.set(hour);
+            computer.save("right", folder, &bash(&command.replace("TEXT", LINE), ""));
+            assert_eq!(computer.why("price.py:1"), ["right: Line"], "{folder} {command}");
         }
+        assert_eq!(computer.why("price.py:2"), ["right: Commit"], "{folder}");
+    }
+}
+
+#[test]
+fn a_changed_value_leads_to_the_conversation_that_set_it_with_any_tool() {
+    let computer = ComputerFixture::new();
+    computer.save("older", "acme/shop", &write("src/price.py", "MAX_ITEMS = 500\n"));
+    computer.commit_file("src/price.py", "MAX_ITEMS = 500\n", "Limit");
+    let hour = computer.hour.get();
+    computer.tick();
+    computer.save("reader", "acme/shop", &bash("grep -n 'MAX_ITEMS = 200' src/price.py", ""));
+    computer.save("longer", "acme/shop", &bash("sed -i s/500/2000/ src/price.py", ""));
+    computer.commit_file("src/price.py", "MAX_ITEMS = 200\n", "Lower");
+
+    for tool in TOOLS {
+        computer.hour.set(hour);
+        let saved = computer.save(
+            "right",
+            "acme/shop",
+            &tool.record(&replacement("MAX_ITEMS = 500", "MAX_ITEMS = 200")),
+        );
+        assert_eq!(computer.why("src/price.py:1"), ["right: Line"], "{tool:?}");
+        fs::remove_file(saved).unwrap();
+    }
+    assert_eq!(computer.why("src/price.py:1"), NOTHING);
+
+    computer.hour.set(hour + 9);
+    computer.commit_file("src/price.py", "MAX_ITEMS = 500\n", "Raise by hand");
+    assert_eq!(computer.why("src/price.py:1"), NOTHING);
+}
+
+#[test]
+fn a_line_that_a_conversation_wrote_and_then_changed_in_part_is_found() {
+    let computer = ComputerFixture::new();
+    let (_, mut records) = write("price.py", "call(timeout=30)\n");
+    records.extend(bash("sed -i s/30/60/ price.py; sed -i s/60/90/ price.py", "").1);
+    computer.save("right", "acme/shop", &(ClaudeCode, records));
+    computer.commit_file("price.py", "call(timeout=90)\n", "Add");
+    assert_eq!(computer.why("price.py:1"), ["right: Line"]);
+}
+
+#[test]
+fn a_line_that_a_formatter_wrapped_before_the_commit_is_found() {
+    let computer = ComputerFixture::new();
+    computer.save(
+        "right",
+        "acme/shop",
+        &write("price.py", "total = fetch_price(item, 'EUR', cached=False)\n"),
+    );
+    computer.commit_file(
+        "price.py",
+        "total = fetch_price(\n    item,\n    \"EUR\",\n    cached=False,\n)\n",
+        "Add",
+    );
+    for number in 1..=5 {
+        assert_eq!(computer.why(&format!("price.py:{number}")), ["right: Line"], "{number}");
+    }
+}
+
+#[test]
+fn lines_that_a_command_only_brought_have_no_writer() {
+    let computer = ComputerFixture::new();
+    let hour = computer.hour.get();
+    computer.tick();
+    computer.commit_file("price.py", LINE, "Add");
+    for (command, expected) in [
+        ("./generate", 1),
+        ("git stash pop", 0),
+        ("git -C . checkout main -- .", 0),
+        ("cp ../old/* .", 0),
+    ] {
+        let (_, mut records) = bash(command, "");
+        let files = json!([{"filePath": "price.py", "hunks": [{"lines": [format!("+{LINE}")]}]}]);
+        records[1]["toolUseResult"] = json!({"bashEditDiff": {"files": files}});
+        computer.hour.set(hour);
+        computer.save("shell", "acme/shop", &(ClaudeCode, records));
+        assert_eq!(computer.why("price.py:1").len(), expected, "{command}");
     }
 }
 
 #[test]
 fn a_subagents_edit_leads_to_the_persons_words() {
-    for edit in edits() {
-        let computer = Computer::new();
-        computer.save("right", "shop", 11, &(edit.0, Vec::new()));
-        computer.save("agent-1", "shop", 12, &edit);
+    for tool in TOOLS {
+        let computer = ComputerFixture::new();
+        computer.commit_file("src/price.py", "timeout = 30\n", "Add");
+        let edit = tool.record(&replacement("timeout = 30", "timeout = 90"));
+        computer.save("right", "acme/shop", &(edit.0, Vec::new()));
+        computer.save("agent-1", "acme/shop", &edit);
+        computer.commit_file("src/price.py", "timeout = 90\n", "Raise");
 
-        let found = computer.search("shop", "price.py:1").unwrap().conversations.remove(0);
-        assert_eq!(found.basis, MatchBasis::Line);
         assert_eq!(
-            found.dialogue.passage_text(&QuestionWords::default(), "Bob"),
-            "Bob: Refunds fail in right.\n"
+            computer.passage("src/price.py:1", ""),
+            "You: Refunds fail, so please look into it in right.\n",
+            "{tool:?}"
         );
     }
 }
 
 #[test]
-fn words_alone_are_a_guess_within_the_repository() {
-    let computer = Computer::new();
-    for folder in ["other", "deleted"] {
-        computer.save(folder, folder, 12, &(Codex, Vec::new()));
-    }
-    assert_eq!(computer.why("price.py:1"), []);
+fn the_conversation_that_ran_git_commit_has_only_committed() {
+    let computer = ComputerFixture::new();
+    computer.commit_file("price.py", "old_name(item)\n", "Add");
+    let hour = computer.hour.get();
+    computer.commit_file("price.py", "new_name(item)\n", "Rename the function");
+    let id = computer.git("rev-parse --short HEAD");
+    let rename = "git ls-files | xargs sed -i s/old_name/new_name/";
 
-    computer.save("right", "shop", 12, &(Codex, Vec::new()));
-    assert_eq!(computer.why("price.py:1"), [("right".to_owned(), MatchBasis::Words)]);
+    for (command, output, hours_before, expected) in [
+        ("git commit -a -F message", format!("[main {id}] Rename"), 0, 1),
+        (
+            "git -C . commit -qam \"$(cat <<'END'\nRename the function\nEND\n)\"",
+            String::new(),
+            0,
+            1,
+        ),
+        ("git commit -qam 'Rename the function'", String::new(), 1, 0),
+        ("git commit -qam 'Rename the function'", "Exit code 1".to_owned(), 0, 0),
+        ("git commit -qam Other; git log --oneline", format!("{id} Rename the function"), 1, 0),
+        ("echo git commit -m 'Rename the function'", format!("[main {id}]"), 0, 0),
+    ] {
+        computer.hour.set(hour - hours_before);
+        computer.save(
+            "right",
+            "acme/shop",
+            &(ClaudeCode, [bash(rename, "").1, bash(command, &output).1].concat()),
+        );
+        assert_eq!(computer.why("price.py:1"), ["right: Committed"][..expected], "{command}");
+    }
+}
+
+#[test]
+fn a_subject_in_a_squash_counts_only_for_a_conversation_that_touched_the_file() {
+    let computer = ComputerFixture::new();
+    let commit = "git commit -am 'Rename the function'";
+    computer.save("right", "acme/shop", &bash(&format!("git add price.py; {commit}"), ""));
+    computer.save("elsewhere", "acme/shop", &bash(&format!("git add tax.py; {commit}"), ""));
+    computer.commit_file("price.py", LINE, "Clean up (#12)\n\n* Rename the function\n* Other");
+    assert_eq!(computer.why("price.py:1"), ["right: Committed"]);
+}
+
+#[test]
+fn a_conversation_belongs_to_the_repository_that_it_edited() {
+    let computer = ComputerFixture::new();
+    let hour = computer.hour.get();
+    computer.tick();
+    computer.commit_file("b.py", LINE, "Add");
+    for (folder, path, is_other) in
+        [("acme", "shop/b.py", false), ("other", "../acme/shop/b.py", true)]
+    {
+        let mut records =
+            vec![claude("assistant", json!("PRIVATE")), claude("user", json!("Now the shop."))];
+        records.extend(write(path, LINE).1);
+        computer.hour.set(hour);
+        computer.save("right", folder, &(ClaudeCode, records));
+
+        let found = computer.story("b.py:1", "").conversations.remove(0);
+        assert_eq!((found.basis, found.is_from_other_project), (MatchBasis::Line, is_other));
+        let for_model = found.for_model().to_text("Bob");
+        assert!(
+            for_model.contains("Now the shop.") && for_model.contains("PRIVATE") != is_other,
+            "{for_model}"
+        );
+    }
+}
+
+#[test]
+fn another_path_or_a_gone_folder_needs_three_lines_and_half_of_the_file() {
+    let by_hand = (0..4).map(|number| format!("written_by_hand({number})\n")).collect::<String>();
+    for (folder, path) in [("acme/shop", "draft.py"), ("renamed", "price.py")] {
+        for (written, rest, expected) in [
+            (THREE_LINES, "", 1),
+            ("from __future__ import annotations\n", "", 0),
+            (THREE_LINES, &by_hand, 0),
+        ] {
+            let computer = ComputerFixture::new();
+            computer.save("right", folder, &write(path, written));
+            computer.commit_file("price.py", &format!("{written}{rest}"), "Add");
+            assert_eq!(
+                computer.why("price.py:1"),
+                ["right: Line"][..expected],
+                "{folder} {written} {rest}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_gone_worktrees_edit_counts_if_the_commit_removed_its_old_text() {
+    let computer = ComputerFixture::new();
+    computer.commit_file("src/price.py", "timeout = 30\n", "Add");
+    computer.save(
+        "right",
+        "deleted",
+        &TOOLS[0].record(&replacement("timeout = 30", "timeout = 90")),
+    );
+    computer.commit_file("src/price.py", "timeout = 90\n", "Raise");
+    assert_eq!(computer.why("src/price.py:1"), ["right: Line"]);
+}
+
+#[test]
+fn a_notebooks_line_is_found_in_both_of_its_forms() {
+    let cell = "prices = load_prices(\"EUR\")\nplot_histogram(prices)";
+    for source in [json!(cell), json!(cell.split_inclusive('\n').collect::<Vec<_>>())] {
+        let computer = ComputerFixture::new();
+        let call = claude_call(
+            "NotebookEdit",
+            json!({"notebook_path": "a.ipynb", "new_source": cell}),
+            "",
+            false,
+        );
+        computer.save("right", "acme/shop", &(ClaudeCode, call));
+        let text = format!("{:#}", json!({"cells": [{"source": source}]}));
+        computer.commit_file("a.ipynb", &text, "Plot");
+
+        let number = text.lines().position(|line| line.contains("load_prices")).unwrap() + 1;
+        assert_eq!(computer.why(&format!("a.ipynb:{number}")), ["right: Line"]);
+    }
+}
+
+#[test]
+fn words_are_a_guess_only_for_a_question_without_code() {
+    let computer = ComputerFixture::new();
+    computer.commit_file("refund.py", LINE, "Fix the refund");
+    for (name, folder) in [("right", "acme/shop"), ("other", "other"), ("gone", "deleted")] {
+        computer.save(name, folder, &(Codex, Vec::new()));
+    }
+    assert_eq!(computer.why("refund.py:1"), NOTHING);
+
+    let query =
+        StoryQuery { question: SearchWords::of("Why the refund?"), ..StoryQuery::default() };
+    let story = ChangeStory::find(
+        &computer.catalog(),
+        &Repository::containing(&computer.shop).unwrap(),
+        query,
+    );
+    let found: Vec<_> =
+        story.conversations.iter().map(|found| (found.saved.id.as_str(), found.basis)).collect();
+    assert_eq!(found, [("right", MatchBasis::Words)]);
 }
 
 #[test]
 fn an_uncommitted_line_is_found_whether_or_not_its_file_is_tracked() {
-    let computer = Computer::new();
-    computer.save("right", "deleted", COMMIT_HOUR + 1, &edits()[0]);
-    for undo in ["reset --soft HEAD~", "reset"] {
-        git(&computer.home.join("shop"), undo);
-        assert_eq!(computer.why("price.py:1"), [("right".to_owned(), MatchBasis::Line)], "{undo}");
+    let computer = ComputerFixture::new();
+    computer.save("right", "acme/shop", &write("price.py", LINE));
+    computer.write("price.py", LINE);
+    for line in ["status", "add price.py"] {
+        computer.git(line);
+        assert_eq!(computer.why("price.py:1"), ["right: Line"], "{line}");
     }
 }
 
 #[test]
-fn a_bad_place_gets_its_cause() {
-    let computer = Computer::new();
-    git(&computer.home, "clone --no-local --depth=1 shop shallow");
-    for (checkout, place, cause) in [
-        ("shop", "price.py:3", "from 1 to 2"),
-        ("shop", "price.py:0", "from 1 to 2"),
-        ("shop", "price.py:2-1", "from 1 to 2"),
-        ("shop", ".git:1", "expected a file"),
-        ("shop", "missing.py:1", "missing.py"),
-        ("shallow", "price.py:1", "--unshallow"),
-    ] {
-        let error = computer.search(checkout, place).unwrap_err().to_string();
-        assert!(error.contains(cause), "{place}: {error}");
+fn a_compressed_conversation_is_read_and_a_damaged_one_is_reported() {
+    let computer = ComputerFixture::new();
+    let patch =
+        codex_call("apply_patch", &format!("*** Add File: price.py\n+{LINE}"), "Success. Updated");
+    let path = computer.save("right", "acme/shop", &(Codex, patch));
+    computer.commit_file("price.py", LINE, "Add");
+    let compressed = zstd::encode_all(&fs::read(&path).unwrap()[..], 3).unwrap();
+    fs::remove_file(&path).unwrap();
+
+    for (length, found, unreadable) in [(compressed.len(), 1, 0), (compressed.len() / 2, 0, 1)] {
+        fs::write(path.with_extension("jsonl.zst"), &compressed[..length]).unwrap();
+        let story = computer.story("price.py:1", "");
+        assert_eq!((story.conversations.len(), story.unreadable.len()), (found, unreadable));
     }
 }
 
 #[cfg(unix)]
 #[test]
-fn a_search_runs_no_program_of_the_repository_and_opens_no_special_file() {
-    let computer = Computer::new();
-    let shop = computer.home.join("shop");
-    computer.save("right", "shop", 12, &edits()[0]);
+fn a_linked_folder_is_read_once_and_no_special_file_is_opened() {
+    use std::os::unix::fs::symlink;
+
+    let computer = ComputerFixture::new();
+    computer.save("right", "acme/shop", &write("price.py", LINE));
+    computer.commit_file("price.py", LINE, "Add");
+    let projects = computer.home.join("projects");
+    fs::rename(projects.join("shop"), computer.home.join("moved")).unwrap();
+    for (target, name) in
+        [("../moved", "shop"), ("../moved", "again"), (".", "loop"), ("/dev/zero", "zero.jsonl")]
+    {
+        symlink(target, projects.join(name)).unwrap();
+    }
     assert!(
-        Command::new("mkfifo")
-            .arg(computer.home.join("projects/pipe.jsonl"))
+        std::process::Command::new("mkfifo")
+            .arg(projects.join("pipe.jsonl"))
             .status()
             .unwrap()
             .success()
     );
-    std::os::unix::fs::symlink("/dev/zero", computer.home.join("projects/link.jsonl")).unwrap();
-    fs::write(shop.join(".gitattributes"), "* filter=a=b diff=x").unwrap();
-    git(&shop, "config blame.ignoreRevsFile missing");
-    for key in
-        ["filter.a=b.clean", "diff.x.textconv", "diff.x.command", "diff.external", "core.fsmonitor"]
-    {
-        git(&shop, &format!("config {key} >ran;cat"));
-    }
+    fs::write(projects.join("shop/journal.jsonl"), "{\"type\":\"started\"}\n".repeat(400)).unwrap();
 
-    let found = computer.search("shop", "price.py:2").unwrap();
-    assert_eq!((found.conversations[0].basis, found.unreadable.len()), (MatchBasis::Commit, 2));
-    assert!(!shop.join("ran").exists());
-    git(&shop, "blame --no-ignore-revs-file price.py");
-    assert!(shop.join("ran").exists());
+    let story = computer.story("price.py:1", "");
+    assert_eq!(story.conversations[0].saved.files.len(), 1);
+    assert_eq!(
+        story.unreadable,
+        ["pipe.jsonl", "zero.jsonl"].map(|name| projects.join(name)).into()
+    );
 }

@@ -1,0 +1,1 @@
+//! The pages of one repository, at 80 and at 60 columns.

@@ -1,0 +1,213 @@
+//! Gathers all that a page says about one change: its conversations, or the likely reason why there is none.
+//! Spec: §11 "Answers"
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use messaging_core::time::Ms;
+use messaging_worktree::repository::Repository;
+
+use crate::catalog::{SavedConversation, TranscriptCatalog};
+use crate::change::CodeChange;
+use crate::checkouts::FolderRelation;
+use crate::contents::read_file;
+use crate::dialogue::{Dialogue, PassageWords, read_dialogue};
+use crate::evidence::{Evidence, MatchBasis};
+use crate::search::ConversationSearch;
+use crate::words::SearchWords;
+
+const MAX_CONVERSATIONS: usize = 3;
+/// How long Claude Code keeps a conversation by default.
+const KEPT_MS: u64 = 30 * 86_400_000;
+/// How many lines on each side of the asked ones lend their names to the choice of paragraphs.
+const NEARBY_LINES: usize = 6;
+
+/// What to look for.
+#[derive(Debug, Default)]
+pub struct StoryQuery {
+    /// The change, if the question names one. Otherwise the conversations are guessed from the question's words.
+    pub change: Option<CodeChange>,
+    /// The question's words.
+    pub question: SearchWords,
+    /// The id of the conversation in the window that was asked.
+    pub window: Option<String>,
+}
+
+/// A change, and the conversations that belong to it.
+#[derive(Debug)]
+pub struct ChangeStory {
+    /// The repository that was searched.
+    pub repository: Repository,
+    /// The change, if the question names one.
+    pub change: Option<CodeChange>,
+    /// The best comes first.
+    pub conversations: Vec<FoundConversation>,
+    /// What makes a paragraph of theirs worth showing.
+    pub words: PassageWords,
+    /// How many conversations began in the repository.
+    pub conversation_count: usize,
+    /// The files that could not be read, or not whole.
+    pub unreadable: BTreeSet<PathBuf>,
+    /// When the oldest of those conversations began.
+    pub(crate) oldest: Option<Ms>,
+}
+
+/// A chosen conversation.
+#[derive(Debug)]
+pub struct FoundConversation {
+    /// Where it is.
+    pub saved: SavedConversation,
+    /// Why it was chosen.
+    pub basis: MatchBasis,
+    /// Whether it wrote all of the asked lines.
+    pub has_every_line: bool,
+    /// What was said.
+    pub dialogue: Dialogue,
+    /// The time of its edit or its commit, or else of its end.
+    pub at: Ms,
+    /// Whether it began in another project, so that most of it is about something else.
+    pub is_from_other_project: bool,
+}
+
+/// Why a change probably has no conversation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MissingCause {
+    /// The commit is older than Claude Code keeps conversations, and than every saved one.
+    Deleted,
+    /// No saved conversation began in this repository.
+    NoConversations,
+    /// The change was made by hand, on another computer or with another tool.
+    MadeElsewhere,
+}
+
+impl ChangeStory {
+    /// Searches the saved conversations.
+    #[must_use]
+    pub fn find(catalog: &TranscriptCatalog, repository: &Repository, query: StoryQuery) -> Self {
+        let mut search = ConversationSearch::new(catalog, repository);
+        let chosen = match &query.change {
+            Some(change) => {
+                let evidence =
+                    search.find_evidence(std::slice::from_ref(change)).into_iter().flatten();
+                evidence.map(|found| (found.steps[0].conversation.0, found)).collect()
+            }
+            None => guess(&mut search, &query),
+        };
+
+        let mut conversations = Vec::new();
+        for (index, Evidence { basis, steps, has_every_line }) in
+            chosen.into_iter().take(MAX_CONVERSATIONS)
+        {
+            let saved = catalog.conversations[index].clone();
+            let dialogue = read_dialogue(catalog, &saved, &steps);
+            let is_from_other_project =
+                search.checkouts.relation_of(&saved.folder) == FolderRelation::Unrelated;
+            if let Some(at) = steps.first().map(|step| step.at).or(dialogue.time()) {
+                conversations.push(FoundConversation {
+                    saved,
+                    basis,
+                    has_every_line,
+                    dialogue,
+                    at,
+                    is_from_other_project,
+                });
+            }
+        }
+
+        let own = search.own_conversations();
+        let code =
+            query.change.as_ref().map(|change| code_words(repository, change)).unwrap_or_default();
+        Self {
+            repository: repository.clone(),
+            change: query.change,
+            conversations,
+            words: PassageWords { question: query.question, code },
+            conversation_count: own.len(),
+            oldest: own.iter().map(|(_, saved)| saved.started_at()).min(),
+            unreadable: search.unreadable,
+        }
+    }
+
+    /// Says for each change whether it has a conversation. All are searched for at once.
+    #[must_use]
+    pub fn find_marks(
+        catalog: &TranscriptCatalog,
+        repository: &Repository,
+        changes: &[CodeChange],
+    ) -> Vec<bool> {
+        let evidence = ConversationSearch::new(catalog, repository).find_evidence(changes);
+        evidence.iter().map(|found| !found.is_empty()).collect()
+    }
+
+    /// Returns the likely reason if no conversation was found.
+    #[must_use]
+    pub fn missing_cause(&self, now: Ms) -> MissingCause {
+        let commit = self.change.as_ref().and_then(|change| change.commit.as_ref());
+        let is_too_old =
+            |at| now.since(at) > KEPT_MS && self.oldest.is_none_or(|oldest| oldest > at);
+        if commit.is_some_and(|commit| is_too_old(commit.authored_at)) {
+            MissingCause::Deleted
+        } else if self.conversation_count == 0 {
+            MissingCause::NoConversations
+        } else {
+            MissingCause::MadeElsewhere
+        }
+    }
+}
+
+impl FoundConversation {
+    /// Returns what a model may read. Of another project's conversation, that is only the turn of the edit.
+    #[must_use]
+    pub fn for_model(&self) -> Cow<'_, Dialogue> {
+        if self.is_from_other_project {
+            Cow::Owned(self.dialogue.edit_turn())
+        } else {
+            Cow::Borrowed(&self.dialogue)
+        }
+    }
+}
+
+/// Chooses the conversations with most of the question's words, and that of the window which was asked.
+fn guess(search: &mut ConversationSearch<'_>, query: &StoryQuery) -> Vec<(usize, Evidence)> {
+    let mut best = search.rank_by_words(&query.question);
+    best.truncate(MAX_CONVERSATIONS);
+    let window = search
+        .own_conversations()
+        .into_iter()
+        .find(|(_, saved)| Some(&saved.id) == query.window.as_ref());
+    let window = window.map(|(index, _)| index).filter(|index| !best.contains(index));
+    best.truncate(MAX_CONVERSATIONS - usize::from(window.is_some()));
+
+    let to_guess = |basis| Evidence { basis, steps: Vec::new(), has_every_line: false };
+    let mut chosen: Vec<_> =
+        best.into_iter().map(|index| (index, to_guess(MatchBasis::Words))).collect();
+    chosen.extend(window.map(|index| (index, to_guess(MatchBasis::Window))));
+    chosen
+}
+
+/// Collects the names in the asked lines, and with less weight those around them, the file's name and the commit's subject.
+fn code_words(repository: &Repository, change: &CodeChange) -> SearchWords {
+    let mut words = SearchWords::default();
+    let subject = change.commit.as_ref().map_or("", |commit| &commit.subject);
+    let Some(changed) = &change.lines else { return SearchWords::of(subject) };
+    for line in &changed.lines {
+        words.add_code(&line.text, 1.0);
+    }
+    words.add_prose(subject, 0.3);
+    words
+        .add_code(&Path::new(&changed.path).file_stem().unwrap_or_default().to_string_lossy(), 0.3);
+
+    let id = change.commit.as_ref().map(|commit| commit.id.as_str());
+    let text = read_file(repository, id, &changed.path).unwrap_or_default();
+    let range = changed.range();
+    let distance =
+        |number: usize| range.first.saturating_sub(number) + number.saturating_sub(range.last);
+    let mut nearby: Vec<_> =
+        (1..).zip(text.lines()).filter(|(number, _)| distance(*number) <= NEARBY_LINES).collect();
+    nearby.sort_by_key(|(number, _)| distance(*number));
+    for (_, line) in nearby {
+        words.add_code(line, 0.5);
+    }
+    words
+}

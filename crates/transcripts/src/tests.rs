@@ -2,6 +2,10 @@
 
 mod computer;
 mod edit_tools;
+mod generated;
+mod history;
+mod passages;
+mod places;
 mod reading;
 mod searching;
 

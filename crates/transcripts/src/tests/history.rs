@@ -1,0 +1,174 @@
+//! Which commits a place has, in real repositories.
+
+use std::fs;
+
+use super::computer::ComputerFixture;
+use crate::{CodeChange, HistoryLimit};
+
+const LINE: &str = "raise ValueError('the price must be positive', price > 0)\n";
+
+fn filler(name: &str, count: usize) -> String {
+    (0..count).map(|number| format!("{name}_{number} = load({number})\n")).collect()
+}
+
+#[test]
+fn a_line_is_followed_only_through_a_commit_that_also_removed_it() {
+    let others = filler("value", 9);
+    let wrapped = "raise ValueError(\n    \"the price must be positive\",\n    price > 0,\n)\n";
+    for (text, number, expected) in [
+        (format!("{others}{LINE}"), 10, "Ada"),
+        (format!("{LINE}{others}{LINE}"), 11, "Bob"),
+        (format!("    {LINE}{others}"), 1, "Ada"),
+        (LINE.replace('\'', "\"") + &others, 1, "Ada"),
+        (format!("{wrapped}{others}"), 3, "Ada"),
+        (LINE.replace('>', ">=") + &others, 1, "Bob"),
+        (LINE.replace('0', "0.5") + &others, 1, "Bob"),
+    ] {
+        let computer = ComputerFixture::new();
+        computer.commit_file("a.py", &format!("{LINE}{others}"), "Ada");
+        computer.write("a.py", &text);
+        let place = format!("a.py:{number}");
+        assert_eq!(computer.subjects(&place), [expected.replace("Bob", "uncommitted")], "{text}");
+
+        computer.commit("Bob");
+        assert_eq!(computer.subjects(&place), [expected], "{text}");
+    }
+}
+
+#[test]
+fn a_line_that_moved_to_another_file_keeps_its_commit_and_its_old_place() {
+    let computer = ComputerFixture::new();
+    let others = filler("value", 9);
+    computer.commit_file("a.py", &format!("{others}{LINE}"), "Ada");
+    computer.write("a.py", &others);
+    computer.commit_file("b.py", LINE, "Bob");
+
+    let change = computer.history("b.py:1").unwrap().changes.remove(0);
+    assert_eq!(
+        (change.commit.unwrap().subject, change.lines.unwrap().range().to_string()),
+        ("Ada".into(), "a.py:10".into())
+    );
+}
+
+#[test]
+fn a_range_lists_removals_and_follows_ancestry_whatever_the_dates() {
+    let computer = ComputerFixture::new();
+    let lines = |middle: &str| format!("{}{middle}{}", filler("first", 4), filler("last", 4));
+    computer.hour.set(90);
+    computer.commit_file("price.py", &lines(""), "Start");
+    computer.hour.set(50);
+    computer.commit_file("price.py", &lines("cache = PriceCache()\nrate = 1\n"), "Add the cache");
+    computer.hour.set(10);
+    computer.commit_file("price.py", &lines("rate = 1\n"), "Drop the cache");
+
+    for place in ["price.py:3-7", "price.py", "HEAD:price.py:3-7"] {
+        assert_eq!(
+            computer.subjects(place),
+            ["Drop the cache", "Add the cache", "Start"],
+            "{place}"
+        );
+        assert_eq!(computer.history(place).unwrap().latest(), 1);
+    }
+    assert_eq!(computer.subjects("price.py:1-3"), ["Start"]);
+    assert_eq!(computer.subjects("HEAD~2..HEAD"), ["Drop the cache", "Add the cache"]);
+
+    // The colleague gets only the commit and a range, and must find the same lines.
+    let removal = computer.history("price.py:3-7").unwrap().changes.remove(0);
+    let repository =
+        messaging_worktree::repository::Repository::containing(&computer.shop).unwrap();
+    let received = CodeChange::of_commit(
+        &repository,
+        removal.commit.unwrap(),
+        Some(&removal.lines.unwrap().range()),
+    );
+    assert_eq!(received.lines.unwrap().lines[0].text, "cache = PriceCache()");
+
+    computer.write("price.py", &(filler("new", 20) + &lines("rate = 1\n")));
+    assert_eq!(computer.subjects("price.py:23-27"), ["Drop the cache", "Add the cache", "Start"]);
+}
+
+#[test]
+fn an_author_is_read_through_the_mailmap() {
+    let computer = ComputerFixture::new();
+    computer.commit_file(".mailmap", "Robert <robert@example.org> <bob@example.org>\n", "Add");
+    let commit = computer.history(".mailmap:1").unwrap().changes.remove(0).commit.unwrap();
+    assert_eq!(
+        [commit.author, commit.email, commit.recorded_email],
+        ["Robert", "robert@example.org", "bob@example.org"]
+    );
+}
+
+#[test]
+fn a_list_of_ignored_revisions_is_used_or_else_reported() {
+    let computer = ComputerFixture::new();
+    computer.commit_file("a.py", "x = y => z\n", "Write");
+    computer.commit_file("a.py", "x = (y) => z\n", "Format");
+    computer.git("config blame.ignoreRevsFile missing");
+    let id = computer.git("rev-parse HEAD");
+
+    for (list, subject, limits) in
+        [(&id[..], "Write", vec![]), (&id[..7], "Format", vec![HistoryLimit::IgnoreListUnused])]
+    {
+        computer.write(".git-blame-ignore-revs", &format!("{list}\n"));
+        assert_eq!(computer.subjects("a.py:1"), [subject]);
+        assert_eq!(computer.history("a.py:1").unwrap().limits, limits);
+    }
+}
+
+#[test]
+fn a_partial_or_shallow_clone_says_what_it_lacks() {
+    let mut computer = ComputerFixture::new();
+    computer.write("other.py", "old\n");
+    computer.commit_file("a.py", LINE, "Write");
+    computer.commit_file("other.py", "new\n", "Other");
+    computer.git("config uploadpack.allowFilter true");
+    computer.git("clone --no-local --filter=blob:none . ../../partial");
+    computer.git("clone --no-local --depth=1 . ../../shallow");
+
+    computer.shop = computer.home.join("partial");
+    assert_eq!(computer.subjects("a.py:1"), ["Write"]);
+    assert_eq!(computer.history("a.py:1").unwrap().limits, [HistoryLimit::MissingObjects]);
+    assert!(computer.history("other.py:1").unwrap_err().remedy().contains("git blame other.py"));
+    computer.git("blame other.py");
+    assert_eq!(computer.subjects("other.py:1"), ["Other"]);
+
+    computer.shop = computer.home.join("shallow");
+    assert!(computer.history("a.py:1").unwrap_err().remedy().contains("--unshallow"));
+}
+
+#[cfg(unix)]
+#[test]
+fn a_filtered_file_gets_its_latest_commit_and_no_program_of_the_repository_runs() {
+    let computer = ComputerFixture::new();
+    computer.write(".gitattributes", "secret.py filter=a=b\n* diff=x\n");
+    computer.git("config filter.a=b.clean >ran;tr_a-y_b-z");
+    computer.write("plain.py", &filler("value", 5));
+    computer.commit_file("secret.py", LINE, "Hide");
+    computer.commit_file("plain.py", &filler("value", 4), "Shorten");
+    computer.write("plain.py", &filler("value", 3));
+    for key in [
+        "diff.x.textconv",
+        "diff.x.command",
+        "diff.external",
+        "core.fsmonitor",
+        "gpg.program",
+        "core.pager",
+    ] {
+        computer.git(&format!("config {key} >ran;cat"));
+    }
+    computer.git("config log.showSignature true");
+    let mark = computer.shop.join("ran");
+    fs::remove_file(&mark).unwrap();
+
+    assert_eq!(computer.subjects("secret.py:1"), ["Hide"]);
+    assert_eq!(
+        computer.history("secret.py:1").unwrap().limits,
+        [HistoryLimit::Filtered("a=b".into())]
+    );
+    for place in ["secret.py", "plain.py", "plain.py:1-3", "HEAD", "HEAD~..HEAD"] {
+        computer.story(place, "");
+        assert!(!mark.exists(), "{place}");
+    }
+    computer.git("blame secret.py");
+    assert!(mark.exists());
+}

@@ -1,137 +1,152 @@
-"""Measures `why` on the public transcripts of entireio/git-sync, whose clone is the argument. Needs `rg`.
+"""Measures `why` on random lines of repositories whose transcripts Entire has published. Needs `rg`.
 
-A commit's trailer `Entire-Checkpoint` names the transcripts that were recorded for it.
+Each argument is a clone. The cost is measured with the first. WHY_SEED draws other lines, and WHY_GIGABYTES=0 skips the cost.
 """
 
 import collections
-import itertools
-import json
 import os
 import pathlib
+import random
 import re
-import shlex
-import subprocess
+import statistics
 import sys
 import tempfile
+from typing import Any, NamedTuple
 
-from support.lab import BIN
+from support.public_transcripts import BRANCH, PublicHome, git
 
-BRANCH = "entire/checkpoints/v1"
-GIGABYTE = 10**9
-RUNS = 5
-TERMINALS = itertools.count()
-
-
-def git(folder: pathlib.Path, *args: str) -> bytes:
-    return subprocess.run(["git", "-C", folder, *args], capture_output=True, check=False).stdout
+SAMPLE = 100
+SEED = int(os.environ.get("WHY_SEED", "1"))
+GIGABYTES = float(os.environ.get("WHY_GIGABYTES", "4"))
+TIMED_LINES = 15
+RUNS = 3
 
 
-def measure(home: pathlib.Path, *argv: object) -> tuple[bytes, float, float]:
-    """Runs a command in a terminal. Returns its output, its CPU seconds and its peak memory in MB."""
-    # `why` accepts only a shell as its parent, so that shell becomes the program which reads its child's usage.
-    report = "import resource; print(*resource.getrusage(resource.RUSAGE_CHILDREN)[:3])"
-    line = f"{shlex.join(map(str, argv))} >~/output; exec {shlex.join([sys.executable, '-c', report])} >~/usage"
-    tmux = ["tmux", "-S", home / f"tmux-{next(TERMINALS)}", "new", "-d", "sh", "-c", line]
-    subprocess.run(tmux, cwd=home / "work", env={"HOME": str(home), "PATH": os.environ["PATH"]}, check=True)
-    user, system, kilobytes = map(float, (home / "usage").read_text().split())
-    return (home / "output").read_bytes(), user + system, kilobytes / 1000
+class SampledLine(NamedTuple):
+    commit: str
+    path: str
+    number: int
+    text: str
+
+    @property
+    def place(self) -> str:
+        return f"{self.commit}:{self.path}:{self.number}".removeprefix("HEAD:")
 
 
-def why(home: pathlib.Path, place: str) -> tuple[list[str], float, float]:
-    """Returns the conversations that matching lines found, and what that cost."""
-    output, seconds, memory = measure(home, BIN / "messaging", "--json", "why", place, "--to", "me")
-    found = json.loads(output)["conversations"]
-    return [match["id"] for match in found if match["basis"] in ("line", "commit")], seconds, memory
+def added_lines(home: PublicHome) -> list[SampledLine]:
+    """Lists the lines that the recorded commits added. A line that was only indented is not new."""
+    lines = []
+    for commit in home.recorded:
+        patch = git(home.work, "show", "--format=", "-w", "-U0", commit).decode(errors="replace")
+        for path, hunks in re.findall(r"^\+\+\+ b/(.*)\n((?:[-+@\\].*\n)*)", patch, re.MULTILINE):
+            for start, body in re.findall(r"^@@ \S+ \+(\d+).*\n((?:[-+\\].*\n)*)", hunks, re.MULTILINE):
+                added = enumerate(re.findall(r"^\+(.*)", body, re.MULTILINE), int(start))
+                lines += [SampledLine(commit, path, number, text) for number, text in added if text.strip()]
+    return lines
 
 
-def read_checkpoints(source: pathlib.Path) -> tuple[dict[str, bytes], dict[str, set[str]]]:
-    """Returns each conversation's longest transcript, and the conversations of each checkpoint that is whole."""
-    transcripts: dict[str, bytes] = {}
-    recorded = collections.defaultdict(set)
-    incomplete = set()
-    for path in re.findall(r"\S+/full.jsonl$", git(source, "ls-tree", "-r", BRANCH).decode(), re.MULTILINE):
-        checkpoint = "".join(path.split("/")[:2])
-        text = git(source, "cat-file", "blob", f"{BRANCH}:{path}")
-        match = re.search(rb'"(?:sessionId|session_meta","payload":\{.*?"id)":"([0-9a-f-]{36})"', text)
-        if not match:
-            incomplete.add(checkpoint)
-            continue
-        name = match[1].decode()
-        transcripts[name] = max(text, transcripts.get(name, b""), key=len)
-        if b'"source":{"subagent"' not in text.partition(b"\n")[0]:
-            recorded[checkpoint].add(name)
-    return transcripts, {checkpoint: names for checkpoint, names in recorded.items() if checkpoint not in incomplete}
+def head_lines(home: PublicHome) -> list[SampledLine]:
+    found = git(home.work, "grep", "-Izn", r"[^[:space:]]").decode(errors="replace")
+    rows = re.findall(r"^(.*?)\0(\d+)\0(.*)", found, re.MULTILINE)
+    return [SampledLine("HEAD", path, int(number), text) for path, number, text in rows]
 
 
-def save(home: pathlib.Path, transcripts: dict[str, bytes], project: str, copies: range) -> None:
-    """Stores the transcripts as those of a project. Each further copy gets another id."""
-    for name, text in transcripts.items():
-        is_codex = b'"session_meta"' in text[:200]
-        folder = home / (".codex/sessions" if is_codex else ".claude/projects") / project
-        folder.mkdir(parents=True, exist_ok=True)
-        text = re.sub(rb'"cwd":"[^"]*"', f'"cwd":"{home / project}"'.encode(), text)
-        for copy in copies:
-            other = f"{name}-{copy}" if copy else name
-            (folder / f"{other}.jsonl").write_bytes(text.replace(name.encode(), other.encode(), 2))
+def report(title: str, outcomes: dict[str, list[str]]) -> None:
+    print(f"  {title}:", ", ".join(f"{name} {len(places)}" for name, places in sorted(outcomes.items())), flush=True)
+    for name, places in outcomes.items():
+        if name.startswith("wrong"):
+            print(f"    {name}:", *places)
 
 
-def measure_matches(home: pathlib.Path, recorded: dict[str, set[str]]) -> list[str]:
-    """Prints how often the best match is the recorded conversation. Returns the commits for which it is."""
+def is_author(home: PublicHome, result: dict[str, Any], line: SampledLine) -> bool:
+    """Whether the first conversation of a result wrote the line, or committed it."""
+    name = result["conversations"][0]["id"]
+    return home.has_written(name, line.text) or home.has_committed(name, result["changes"][0]["subject"])
+
+
+def measure_recorded(home: PublicHome, lines: list[SampledLine]) -> None:
     outcomes = collections.defaultdict(list)
-    log = git(
-        home / "work", "log", "--no-merges", "--format=%H %(trailers:key=Entire-Checkpoint,valueonly,separator= )"
-    )
-    for commit, *checkpoints in map(str.split, log.decode().splitlines()):
-        if expected := set().union(*(recorded.get(checkpoint, ()) for checkpoint in checkpoints)):
-            found = why(home, commit)[0]
-            outcomes["none" if not found else "recorded" if found[0] in expected else "another"].append(commit)
-    for outcome, commits in outcomes.items():
-        print(outcome, len(commits), *(commit[:8] for commit in commits if outcome != "recorded"), flush=True)
-    return outcomes["recorded"]
+    for line in lines:
+        result = home.why(line.place)[0]
+        first = next(iter(result["conversations"]), None)
+        if not first:
+            outcome = "none"
+        elif first["id"] in home.recorded[line.commit]:
+            outcome = "recorded"
+        else:
+            outcome = "another that wrote or committed it" if is_author(home, result, line) else "wrong"
+        outcomes[outcome].append(line.place)
+    report("lines that recorded commits added", outcomes)
 
 
-def choose_lines(home: pathlib.Path, commits: list[str]) -> list[str]:
-    """Picks one line of those commits in each of the five files that changed most often."""
-    changes = collections.Counter(git(home / "work", "log", "--format=", "--name-only").decode().split())
-    places = []
-    for path, _ in changes.most_common(20):
-        lines = enumerate(git(home / "work", "blame", "-lsw", path).decode().splitlines(), 1)
-        numbers = [number for number, line in lines if line[:40] in commits and len(line.split(")", 1)[1]) > 40]
-        places += [f"{path}:{numbers[len(numbers) // 2]}"] if numbers else []
-    return places[:5]
+def measure_without_recorded(home: PublicHome, lines: list[SampledLine]) -> None:
+    outcomes = collections.defaultdict(list)
+    for line in lines:
+        hidden = [home.path_of(name) for name in home.recorded[line.commit]]
+        for path in hidden:
+            path.rename(path.with_suffix(".hidden"))
+        writers = [found["id"] for found in home.why(line.place)[0]["conversations"] if found["basis"] == "line"]
+        for path in hidden:
+            path.with_suffix(".hidden").rename(path)
+
+        is_right = all(home.has_written(name, line.text) for name in writers)
+        outcomes["no writer" if not writers else "another that wrote it" if is_right else "wrong"].append(line.place)
+    report("the same without their conversations", outcomes)
 
 
-def measure_cost(home: pathlib.Path, places: list[str]) -> None:
-    for place in places:
-        name = pathlib.Path(place.split(":")[0]).name
-        folders = [home / ".claude/projects/work", home / ".codex/sessions/work"]
-        grep = min(measure(home, "rg", "-c", "-F", name, *folders)[1] for _ in range(RUNS))
-        found, seconds, memory = min(why(home, place) for _ in range(RUNS))
-        print(f"{place}: {len(found)} found, {seconds:.2f} s, {seconds / grep:.1f} x rg, {memory:.0f} MB", flush=True)
+def measure_head(home: PublicHome, lines: list[SampledLine]) -> dict[str, list[SampledLine]]:
+    """Returns the lines for which a conversation was found, and the others."""
+    outcomes = collections.defaultdict(list)
+    groups = collections.defaultdict(list)
+    for line in lines:
+        result = home.why(line.place)[0]
+        first = next(iter(result["conversations"]), None)
+        if not first:
+            outcome = "none"
+        elif is_author(home, result, line):
+            outcome = first["basis"]
+        else:
+            outcome = f"wrong ({first['basis']})"
+        outcomes[outcome].append(line.place)
+        groups["found" if first else "not found"].append(line)
+    report("lines of HEAD", outcomes)
+    return groups
 
 
-def main(source: pathlib.Path, home: pathlib.Path) -> None:
-    os.mkfifo(home / "usage")
-    git(home, "clone", "--shared", str(source), "work")
-    transcripts, recorded = read_checkpoints(source)
-    save(home, transcripts, "work", range(1))
-    places = choose_lines(home, measure_matches(home, recorded))
+def measure_cost(home: PublicHome, groups: dict[str, list[SampledLine]]) -> None:
+    size = sum(map(len, home.transcripts.values()))
+    copies = -(-int(GIGABYTES * 10**9) // size)
+    home.save("work", range(1, copies))
+    print(f"  {copies * size / 10**9:.2f} GB in {copies * len(home.transcripts)} transcripts")
 
-    size = sum(map(len, transcripts.values()))
-    copies = -(-GIGABYTE // size)
-    save(home, transcripts, "work", range(1, copies))
-    print(f"{copies * size / GIGABYTE:.2f} GB in {copies * len(transcripts)} transcripts")
-    measure_cost(home, places)
+    folders = [folder for name in (".claude/projects", ".codex/sessions") if (folder := home.home / name).exists()]
+    for name, lines in groups.items():
+        ratios, memories = [], []
+        for line in lines[:TIMED_LINES]:
+            grep = min(home.measure("rg", "-c", "-F", pathlib.Path(line.path).name, *folders)[1] for _ in range(RUNS))
+            seconds, memory = min(home.why(line.place)[1:] for _ in range(RUNS))
+            ratios.append(seconds / grep)
+            memories.append(memory)
+        spread = f"{min(ratios):.2f} to {max(ratios):.2f}"
+        print(f"  {name}: {statistics.median(ratios):.2f} x rg ({spread}), at most {max(memories):.0f} MB", flush=True)
 
-    for project in range(10):
-        git(home, "init", f"other-{project}")
-        save(home, transcripts, f"other-{project}", range(copies))
-    print("with ten times as much in other projects")
-    measure_cost(home, places)
+
+def main(source: pathlib.Path, folder: pathlib.Path, is_timed: bool) -> None:
+    home = PublicHome(source, folder)
+    print(f"{source.name}: {len(home.transcripts)} conversations, {len(home.recorded)} recorded commits")
+    draw = random.Random(SEED)
+    added = draw.sample(added_lines(home), SAMPLE)
+    measure_recorded(home, added)
+    measure_without_recorded(home, added)
+    groups = measure_head(home, draw.sample(head_lines(home), SAMPLE))
+    if is_timed:
+        measure_cost(home, groups)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2 or not git(pathlib.Path(sys.argv[1]), "ls-tree", BRANCH):
-        sys.exit(f"Expected one argument: a clone of github.com/entireio/git-sync with the local branch {BRANCH}.")
-    with tempfile.TemporaryDirectory() as scratch:
-        main(pathlib.Path(sys.argv[1]), pathlib.Path(scratch))
+    clones = [pathlib.Path(argument) for argument in sys.argv[1:]]
+    if not clones or not all(git(clone, "ls-tree", BRANCH) for clone in clones):
+        sys.exit(f"Expected clones such as that of github.com/entireio/git-sync, each with the local branch {BRANCH}.")
+    for number, clone in enumerate(clones):
+        with tempfile.TemporaryDirectory() as scratch:
+            main(clone, pathlib.Path(scratch, "home"), number == 0 and GIGABYTES > 0)

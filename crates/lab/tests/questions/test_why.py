@@ -53,7 +53,7 @@ def test_a_question_reaches_a_conversation_that_was_compacted_cleared_and_closed
     leave(desk)
     bob, ada = desk.terminal, PersonsTerminal(lab.alice)
     status, own = bob.run("messaging why price.py:1")
-    assert status == 0 and "refund test" in own and "resume" in own and "guess" not in own, own
+    assert status == 0 and "wrote this line" in own and "refund test" in own and "resume" in own and "guess" not in own, own
     saved = transcripts(lab.bob)
 
     ada.start("messaging why price.py:1 'Why no cache?'")

@@ -47,6 +47,17 @@ impl GitIdentity {
         }
     }
 
+    /// Returns "you", or else `name`. Somebody who calls themselves that gets their address instead.
+    pub(crate) fn label_author(&self, commit: &CommitSummary, name: &str) -> String {
+        if self.is_author_of(commit) {
+            "you".to_owned()
+        } else if name.trim().eq_ignore_ascii_case("you") {
+            format!("<{}>", one_line(&commit.email, 28))
+        } else {
+            one_line(name, 28)
+        }
+    }
+
     /// The name is enough, because a forge may squash a change under another of the person's addresses.
     pub(crate) fn is_author_of(&self, commit: &CommitSummary) -> bool {
         let has = |own: &[String], value: &str| {

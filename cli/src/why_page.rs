@@ -41,6 +41,15 @@ pub(crate) struct PageStyle {
     pub(crate) clock: LocalTimeFormatter,
 }
 
+/// How much of a commit's body is shown.
+#[derive(Clone, Copy)]
+enum BodyLength {
+    Sentences,
+    Paragraph,
+    /// Without a conversation, the message is all that explains the change.
+    Whole,
+}
+
 pub(crate) struct StoryPage<'a> {
     story: &'a ChangeStory,
     style: PageStyle,
@@ -87,29 +96,45 @@ impl<'a> StoryPage<'a> {
     /// Draws the page. Each hint is a label and a command.
     pub(crate) fn render(&self, hints: &[(&str, String)]) -> String {
         let best = self.story.conversations.first();
-        let mut sections = self.change_sections(best.is_some());
         let ending = [self.note_rows(), self.hint_rows(hints)];
+        let Some(best) = best else {
+            let is_own = self.commit().is_none_or(|commit| self.identity.is_author_of(commit));
+            let verdict = wording::nothing_found(self.story, is_own, self.style.screen.now);
+            let verdict = vec![self.style.wrap(TextStyle::Plain, &verdict)];
+            return join_sections(
+                &[self.change_sections(BodyLength::Whole), verdict, ending.into()].concat(),
+            );
+        };
 
-        let rows_with_gap = |rows: &Vec<String>| if rows.is_empty() { 0 } else { rows.len() + 1 };
-        let used: usize = sections.iter().chain(&ending).map(rows_with_gap).sum();
-        sections.push(match best {
-            Some(best) => self.conversation_rows(best, self.style.height.saturating_sub(used)),
-            None => self
+        // The passage matters more than the commit's body, which gives way first.
+        let mut sections = Vec::new();
+        for length in [BodyLength::Paragraph, BodyLength::Sentences] {
+            sections = self.change_sections(length);
+            let rows_with_gap =
+                |rows: &Vec<String>| if rows.is_empty() { 0 } else { rows.len() + 1 };
+            let room = self
                 .style
-                .wrap(TextStyle::Plain, &wording::nothing_found(self.story, self.style.screen.now)),
-        });
+                .height
+                .saturating_sub(sections.iter().chain(&ending).map(rows_with_gap).sum());
+            let conversation = self.conversation_rows(best, room);
+            let fits = conversation.len() <= room;
+            sections.push(conversation);
+            if fits {
+                break;
+            }
+        }
         sections.extend(ending);
         join_sections(&sections)
     }
 
     /// Draws each conversation whole, with its edits and commands.
     pub(crate) fn render_full(&self) -> String {
-        let mut sections = self.change_sections(false);
+        let mut sections = self.change_sections(BodyLength::Whole);
         for found in &self.story.conversations {
             let mut heading = self.heading_rows(found);
             if !found.basis.is_guess() {
                 let hint = format!(
-                    "{} marks where. In a pager, type /{0} to go there.",
+                    "The edit has the mark {}. In a pager, type /^{0} to go there.",
                     dialogue::EDIT_MARK
                 );
                 heading.extend(self.style.wrap(TextStyle::Dim, &hint));
@@ -121,7 +146,7 @@ impl<'a> StoryPage<'a> {
                 );
             }
             sections.push(heading);
-            sections.push(dialogue::full_rows(found.dialogue.entries(), &self.style));
+            sections.push(dialogue::full_rows(found, &self.style));
         }
         join_sections(&sections)
     }
@@ -146,11 +171,15 @@ impl<'a> StoryPage<'a> {
         self.style.wrap(TextStyle::Strong, &wording::evidence(self.story, found, &self.style))
     }
 
-    fn change_sections(&self, has_passage: bool) -> Vec<Vec<String>> {
+    fn commit(&self) -> Option<&CommitSummary> {
+        self.story.change.as_ref()?.commit.as_ref()
+    }
+
+    fn change_sections(&self, length: BodyLength) -> Vec<Vec<String>> {
         let Some(change) = &self.story.change else { return Vec::new() };
         let code = change.lines.as_ref().map(|lines| self.code_rows(lines));
         let commit = match &change.commit {
-            Some(commit) => self.commit_rows(commit, has_passage),
+            Some(commit) => self.commit_rows(commit, length),
             None => vec![self.style.screen.paint(TextStyle::Warn, "Not committed yet")],
         };
         code.into_iter().chain([commit]).collect()
@@ -163,7 +192,7 @@ impl<'a> StoryPage<'a> {
         let last = numbers().max().unwrap_or(first);
         let path = self.path.unwrap_or(&changed.path).to_owned();
         let place = if changed.are_removed {
-            format!("{path}, removed")
+            format!("Removed from {path}")
         } else {
             LineRange { path, first, last }.to_string()
         };
@@ -196,19 +225,15 @@ impl<'a> StoryPage<'a> {
         }
 
         if lines.len() > shown {
-            let more = count_with_noun((lines.len() - shown) as u64, "more line");
+            let more = count_with_noun((changed.lines.len() - shown) as u64, "more line");
             rows.push(screen.paint(TextStyle::Dim, &format!("  and {more}")));
         }
         rows
     }
 
-    fn commit_rows(&self, commit: &CommitSummary, has_passage: bool) -> Vec<String> {
+    fn commit_rows(&self, commit: &CommitSummary, length: BodyLength) -> Vec<String> {
         let style = &self.style;
-        let author = if self.identity.is_author_of(commit) {
-            "you".to_owned()
-        } else {
-            one_line(&commit.author, 28)
-        };
+        let author = self.identity.label_author(commit, &commit.author);
         let day = style.clock.format_recent_date(commit.authored_at, style.screen.now);
         let mut rows = vec![format!(
             "{}  {author}, {day}",
@@ -216,11 +241,12 @@ impl<'a> StoryPage<'a> {
         )];
         rows.extend(wrap_with_prefix(style.columns(), "  ", "  ", &one_line(&commit.subject, 200)));
 
-        // Without a conversation, the message is all that explains the change.
-        let body = if has_passage {
-            commit.body_start(1, style.room(2, BODY_ROWS))
-        } else {
-            commit.body_start(usize::MAX, style.room(2, BODY_ROWS_ALONE.min(style.height / 2)))
+        let body = match length {
+            BodyLength::Sentences => commit.body_start(1, style.room(2, 0)),
+            BodyLength::Paragraph => commit.body_start(1, style.room(2, BODY_ROWS)),
+            BodyLength::Whole => {
+                commit.body_start(usize::MAX, style.room(2, BODY_ROWS_ALONE.min(style.height / 2)))
+            }
         };
         let body_rows = dialogue::wrap_paragraphs(&body, "  ", style.columns());
         rows.extend(body_rows.iter().map(|row| style.screen.paint(TextStyle::Dim, row)));
@@ -229,6 +255,16 @@ impl<'a> StoryPage<'a> {
 
     fn note_rows(&self) -> Vec<String> {
         let mut notes: Vec<_> = self.limits.iter().map(wording::history_limit).collect();
+        let question = &self.story.words.question;
+        if !question.is_empty()
+            && self
+                .story
+                .conversations
+                .first()
+                .is_some_and(|best| !best.dialogue.mentions(question))
+        {
+            notes.push("Nobody in that conversation used the words of the question.".to_owned());
+        }
         let others = self.story.conversations.len().saturating_sub(1);
         if others > 0 {
             let part =

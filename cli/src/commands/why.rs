@@ -10,7 +10,8 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::peer_text::one_line;
 use messaging_runtime::files::IoResultExt as _;
 use messaging_transcripts::{
-    ChangedLines, CodeChange, CodePlace, CodeReference, CommitSummary, PlaceError, PlaceHistory,
+    ChangedLines, CodeChange, CodePlace, CodeReference, CommitSummary, FilePlace, PlaceError,
+    PlaceHistory,
 };
 use messaging_worktree::repository::Repository;
 use serde_json::{Value, json};
@@ -90,6 +91,16 @@ impl WhyArgs {
         let typed = self.place.clone();
         let read = move || Ok(TracedPlace::read(&typed)?);
         let traced = passages::run_with_progress(context, "reading the history", read).await?;
+
+        if let (CodePlace::File(FilePlace { path, lines: None, .. }), Some(number)) =
+            (&traced.place, &self.question)
+            && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-')
+        {
+            return Err(CliError::usage(
+                format!("\"{number}\" would be the question"),
+                format!("for that line, type {path}:{number}."),
+            ));
+        }
 
         let can_choose =
             traced.history.changes.len() > 1 && context.is_typed_command() && prompt::can_ask();

@@ -1,7 +1,9 @@
 //! Draws what was said, with a label before each speaker.
 //! Spec: §11 "Answers"
 
-use messaging_transcripts::{DialogueEntry, EntryKind};
+use std::path::Path;
+
+use messaging_transcripts::{DialogueEntry, EntryKind, FoundConversation};
 
 use super::PageStyle;
 use crate::render::wrap_with_prefix;
@@ -35,13 +37,15 @@ pub(super) fn entry_rows(entry: &DialogueEntry, style: &PageStyle) -> Vec<String
 }
 
 /// Draws a whole dialogue, with an empty row before each prompt.
-pub(super) fn full_rows(
-    entries: impl Iterator<Item = DialogueEntry>,
-    style: &PageStyle,
-) -> Vec<String> {
+pub(super) fn full_rows(found: &FoundConversation, style: &PageStyle) -> Vec<String> {
     let mut rows = Vec::new();
     let mut follows_person = true;
-    for entry in entries {
+    for mut entry in found.dialogue.entries() {
+        if entry.kind == EntryKind::Edit
+            && let Ok(path) = Path::new(&entry.text).strip_prefix(&found.saved.folder)
+        {
+            entry.text = path.to_string_lossy().into_owned();
+        }
         let is_persons = entry.kind.speaker() == "person";
         if is_persons && !follows_person {
             rows.push(String::new());

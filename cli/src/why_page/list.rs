@@ -78,9 +78,9 @@ impl ChangeList<'_> {
             return ["now".to_owned(), "you".to_owned(), size];
         };
 
-        let first_name = one_line(commit.author.split_whitespace().next().unwrap_or_default(), 40);
-        let author = if self.identity.is_author_of(commit) { "you" } else { &first_name };
+        let first_name = commit.author.split_whitespace().next().unwrap_or_default();
+        let author = self.identity.label_author(commit, first_name);
         let day = self.style.clock.format_short_date(commit.authored_at, self.style.screen.now);
-        [day, truncate_to_width(author, AUTHOR_COLUMNS), size]
+        [day, truncate_to_width(&author, AUTHOR_COLUMNS), size]
     }
 }

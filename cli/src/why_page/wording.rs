@@ -57,7 +57,7 @@ pub(super) fn evidence(
     sentence
 }
 
-pub(super) fn nothing_found(story: &ChangeStory, now: Ms) -> String {
+pub(super) fn nothing_found(story: &ChangeStory, is_own: bool, now: Ms) -> String {
     let name = one_line(&story.repository.name(), 60);
     let saved = count_with_noun(story.conversation_count as u64, "saved conversation");
     if story.change.is_none() {
@@ -65,11 +65,12 @@ pub(super) fn nothing_found(story: &ChangeStory, now: Ms) -> String {
     }
 
     let cause = match story.missing_cause(now) {
-        MissingCause::Deleted => "If one did, it is gone: Claude Code deletes conversations after 30 days, unless you raise its setting cleanupPeriodDays.".to_owned(),
-        MissingCause::NoConversations => format!("Neither Claude Code nor Codex has saved one for {name} on this computer."),
-        MissingCause::MadeElsewhere => format!("You have {saved} in {name}, so it was probably written by hand, on another computer or with another tool."),
+        _ if !is_own => ". The commit is somebody else's, so they may have one.".to_owned(),
+        MissingCause::Deleted => ", unless it has been deleted. Claude Code does that after 30 days, if you do not raise its setting cleanupPeriodDays.".to_owned(),
+        MissingCause::NoConversations => format!(". Neither Claude Code nor Codex has saved one for this repository on this computer."),
+        MissingCause::MadeElsewhere => format!(". It was probably written by hand, on another computer or with another tool. This repository has {saved}."),
     };
-    format!("Nothing found. No conversation of yours wrote this. {cause}")
+    format!("Nothing found. No conversation of yours wrote this{cause}")
 }
 
 pub(crate) fn history_limit(limit: &HistoryLimit) -> String {

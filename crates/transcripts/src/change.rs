@@ -117,7 +117,8 @@ impl ChangedLines {
         // A colleague chooses the path, so it must be one that git tracks.
         repository.run(&["ls-files", "--error-unmatch", "--", &range.path]).ok()?;
         crate::contents::clean_filter(repository, &range.path)?;
-        if repository.root().join(&range.path).is_symlink() {
+        let file = repository.root().join(&range.path);
+        if messaging_runtime::files::real(&file).ok()? != file {
             return None;
         }
         let text = read_file(repository, None, &range.path).ok()?;

@@ -3,7 +3,7 @@
 //!
 //! A formatter changes spaces, line breaks, quotes, commas and semicolons. So a [`CodeText`] joins lines without those,
 //! and remembers where each line began. `f(a, 'b')` then equals the four lines `f(`, `a,`, `"b",` and `)`, but `a > b` still
-//! differs from `a >= b`, and `MAX = 200` from `MAX = 2000`.
+//! differs from `a >= b`, `[1, 0]` from `[10]`, and `','` from `';'`.
 
 use std::ops::Range;
 
@@ -11,6 +11,10 @@ use memchr::memmem;
 
 /// A text with fewer letters and digits could be anybody's.
 pub(crate) const DISTINCTIVE_CHARS: usize = 12;
+/// Follows each word, so that two words do not become one.
+pub(crate) const WORD_END: char = ' ';
+/// How many places of one line are compared. A table can repeat a line thousands of times.
+const MAX_PLACES: usize = 200;
 /// How many lines on each side can help to identify a line.
 const NEIGHBOURS: usize = 3;
 /// How far two texts are compared on each side of a line.
@@ -37,7 +41,7 @@ impl CodeText {
         let mut text = String::new();
         let mut starts = vec![0];
         for line in lines {
-            text.extend(significant_characters(line));
+            push_without_layout(&mut text, line);
             starts.push(text.len());
         }
         Self { text, starts }
@@ -62,6 +66,7 @@ impl CodeText {
             return Vec::new();
         }
         memmem::find_iter(other.text.as_bytes(), line)
+            .take(MAX_PLACES)
             .filter_map(|position| self.match_at(index, other, position))
             .collect()
     }
@@ -106,7 +111,9 @@ impl CodeText {
 
 /// Returns a line without its layout.
 pub(crate) fn without_layout(line: &str) -> String {
-    significant_characters(line).collect()
+    let mut text = String::with_capacity(line.len());
+    push_without_layout(&mut text, line);
+    text
 }
 
 pub(crate) fn count_alphanumeric(text: &str) -> usize {
@@ -117,12 +124,29 @@ pub(crate) fn is_distinctive(text: &str) -> bool {
     count_alphanumeric(text) >= DISTINCTIVE_CHARS
 }
 
-fn significant_characters(line: &str) -> impl Iterator<Item = char> {
-    line.chars()
-        .filter(|character| {
-            !character.is_whitespace() && !matches!(character, ',' | ';' | '\u{feff}')
-        })
-        .map(|character| if character == '\'' { '"' } else { character })
+fn push_without_layout(text: &mut String, line: &str) {
+    let mut open_quote = None;
+    let mut is_in_word = false;
+    for character in line.chars().chain([' ']) {
+        let was_in_word = std::mem::replace(
+            &mut is_in_word,
+            character.is_ascii_alphanumeric() || character == '_',
+        );
+        if was_in_word && !is_in_word {
+            text.push(WORD_END);
+        }
+
+        match character {
+            '\'' | '"' => {
+                open_quote =
+                    open_quote.map_or(Some(character), |open| (open != character).then_some(open));
+                text.push('"');
+            }
+            ',' | ';' if open_quote.is_none() => {}
+            _ if character.is_whitespace() || character == '\u{feff}' => {}
+            _ => text.push(character),
+        }
+    }
 }
 
 fn count_equal<'a>(

@@ -2,6 +2,7 @@
 //! Spec: §11 "Answers"
 
 use messaging_core::time::Ms;
+use messaging_share::redact_secrets;
 use messaging_worktree::repository::{Repository, RepositoryError};
 
 /// How many ids one command line of git gets. Windows allows 32,000 characters.
@@ -21,7 +22,7 @@ pub struct CommitSummary {
     pub recorded_email: String,
     /// When it was first made.
     pub authored_at: Ms,
-    /// The first line of its message.
+    /// The first line of its message, without secrets.
     pub subject: String,
     pub(crate) body: String,
     pub(crate) committed_at: Ms,
@@ -65,7 +66,7 @@ impl CommitSummary {
             email: email.to_owned(),
             recorded_email: recorded_email.to_owned(),
             authored_at: parse_seconds(authored),
-            subject: subject.to_owned(),
+            subject: redact_secrets(subject),
             body: body.trim().to_owned(),
             committed_at: parse_seconds(committed),
             parent: parents.split_whitespace().next().map(str::to_owned),

@@ -5,7 +5,7 @@ use std::fs;
 use std::process::Command;
 
 use messaging_runtime::files::IoResultExt as _;
-use messaging_worktree::repository::Repository;
+use messaging_worktree::repository::{Repository, decode_text};
 
 use crate::commit::CommitSummary;
 use crate::diff::FileDiff;
@@ -78,7 +78,7 @@ pub(crate) fn read_file(
         if status.len() > MAX_TEXT_BYTES {
             return Err(not_text("larger than 4 MiB"));
         }
-        String::from_utf8_lossy(&fs::read(&file).with_path("read", &file)?).into_owned()
+        decode_text(&fs::read(&file).with_path("read", &file)?)
     };
 
     if commit.is_some() && text.len() as u64 > MAX_TEXT_BYTES {
@@ -100,6 +100,9 @@ pub(crate) fn read_patch(
         }
         None => git_command_without_filters(repository, &["diff-index", "HEAD"])?,
     };
+    if !paths.is_empty() {
+        command.arg("--text");
+    }
     command.args(PATCH_FLAGS).arg("--").args(paths);
     Ok(repository.read_start(command, MAX_TEXT_BYTES)?)
 }
@@ -123,9 +126,14 @@ impl CommitDiff {
         let files = FileDiff::parse_all(patch.as_deref().unwrap_or_default());
         let mut diff = Self { files, is_partial: patch.is_none() };
 
+        // The file may be the one that was cut off, or one that `.gitattributes` calls binary.
+        let is_cut = patch.as_ref().is_none_or(|patch| patch.len() as u64 >= MAX_TEXT_BYTES);
+        if is_cut && diff.files.last().is_some_and(|file| Some(file.path.as_str()) == path) {
+            diff.files.pop();
+        }
         if let Some(path) = path
             && diff.file(path).is_none()
-            && patch.is_none_or(|patch| patch.len() as u64 >= MAX_TEXT_BYTES)
+            && (is_cut || patch.is_some_and(|patch| patch.contains("\nBinary files ")))
             && let Ok(patch) = read_patch(repository, commit, &[path])
         {
             diff.files.extend(FileDiff::parse_all(&patch));

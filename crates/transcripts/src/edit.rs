@@ -6,8 +6,14 @@ mod shell;
 mod shell_words;
 
 pub(crate) use self::shell::{edits_of_command, runs_git_commit};
-use crate::code_text::without_layout;
+use crate::code_text::{WORD_END, without_layout};
 use crate::diff::DiffHunk;
+
+/// How long a line may become by a replacement.
+const MAX_LINE_BYTES: usize = 4_096;
+/// How many lines one command may write in all, if it names several files.
+const MAX_COPIED_LINES: usize = 20_000;
+const MAX_FILES: usize = 32;
 
 /// A change of one file. Its text serves only the matching, and is never shown.
 #[derive(Clone, Debug, Default)]
@@ -17,6 +23,8 @@ pub(crate) struct FileEdit {
     pub(crate) hunks: Vec<DiffHunk>,
     /// The changes within a line, where the record lacks the rest of that line.
     pub(crate) replacements: Vec<TextReplacement>,
+    /// Whether it wrote the whole file anew, and so may only have kept some of its lines.
+    pub(crate) overwrites: bool,
 }
 
 /// A part of a line, and what took its place. Both are without layout.
@@ -28,11 +36,23 @@ pub(crate) struct TextReplacement {
 
 impl FileEdit {
     pub(crate) fn of_hunks(path: &str, hunks: Vec<DiffHunk>) -> Self {
-        Self { path: path.to_owned(), hunks, replacements: Vec::new() }
+        Self { path: path.to_owned(), hunks, ..Self::default() }
     }
 
     pub(crate) fn writing(path: &str, text: &str) -> Self {
         Self::of_hunks(path, vec![DiffHunk::replacing("", text)])
+    }
+
+    /// Makes the same change in several files.
+    fn in_files<'a>(&self, paths: impl IntoIterator<Item = &'a String>) -> Vec<Self> {
+        let lines =
+            self.hunks.iter().map(|hunk| hunk.lines.len()).sum::<usize>() + self.replacements.len();
+        let count = (MAX_COPIED_LINES / lines.max(1)).clamp(1, MAX_FILES);
+        paths
+            .into_iter()
+            .take(count)
+            .map(|path| Self { path: path.clone(), ..self.clone() })
+            .collect()
     }
 
     /// Describes the replacement of a text that may start and end in the middle of a line.
@@ -82,47 +102,52 @@ impl FileEdit {
 impl TextReplacement {
     /// Returns `None` if it changes only the layout.
     pub(crate) fn new(old: &str, new: &str) -> Option<Self> {
-        let replacement = Self { old: without_layout(old), new: without_layout(new) };
+        // A part of a line can end in the middle of a word.
+        let to_part = |text| without_layout(text).trim_end_matches(WORD_END).to_owned();
+        let replacement = Self { old: to_part(old), new: to_part(new) };
         (replacement.old != replacement.new).then_some(replacement)
     }
 
     /// Returns what it makes of a line without layout, if it changes that.
     pub(crate) fn apply_to(&self, line: &str) -> Option<String> {
-        (!self.old.is_empty() && line.contains(&self.old))
-            .then(|| line.replace(&self.old, &self.new))
+        let count = if self.old.is_empty() { 0 } else { line.matches(&self.old).count() };
+        let bytes = line.len().saturating_add(count.saturating_mul(self.new.len()));
+        (count > 0 && bytes <= MAX_LINE_BYTES).then(|| line.replace(&self.old, &self.new))
     }
 
     /// Whether it can have turned one line into another. Both are without layout.
     pub(crate) fn explains(&self, old_line: &str, new_line: &str) -> bool {
         // A pattern such as `.*` has no fixed text, so the new text must be the whole line.
         if self.old.is_empty() {
-            return new_line == self.new;
+            return new_line.trim_end_matches(WORD_END) == self.new;
+        }
+        if !old_line.contains(&self.old) {
+            return false;
         }
 
         // Another edit may have changed the rest of the line. Then the new text must be whole, because `200` is not `2000`.
-        let count = |line: &str, text: &str| line.matches(text).count();
-        let is_exact = || {
-            old_line.replace(&self.old, &self.new) == new_line
-                || old_line.replacen(&self.old, &self.new, 1) == new_line
+        let is_result = |line: &str| {
+            line.split(WORD_END)
+                .flat_map(str::bytes)
+                .eq(new_line.split(WORD_END).flat_map(str::bytes))
         };
-        let is_gained = || {
-            !self.new.is_empty()
-                && has_whole_words(new_line, &self.new)
-                && count(new_line, &self.new) > count(old_line, &self.new)
-        };
-        old_line.contains(&self.old) && (is_exact() || is_gained())
+        self.apply_to(old_line).is_some_and(|line| is_result(&line))
+            || is_result(&old_line.replacen(&self.old, &self.new, 1))
+            || count_whole(new_line, &self.new) > count_whole(old_line, &self.new)
     }
 }
 
-/// Whether a line has a text that neither starts nor ends within a number or a word.
-fn has_whole_words(line: &str, text: &str) -> bool {
+/// Counts the places where a line has a text that neither starts nor ends within a word.
+fn count_whole(line: &str, text: &str) -> usize {
     let is_joined = |before: &str, after: &str| {
-        [char::is_numeric, char::is_alphabetic]
-            .iter()
-            .any(|kind| before.ends_with(kind) && after.starts_with(kind))
+        before.ends_with(char::is_alphanumeric) && after.starts_with(char::is_alphanumeric)
     };
-    let mut starts = line.match_indices(text).map(|(start, _)| start);
-    starts.any(|start| {
-        !is_joined(&line[..start], text) && !is_joined(text, &line[start + text.len()..])
-    })
+    let is_whole = |start: &usize| {
+        !is_joined(&line[..*start], text) && !is_joined(text, &line[start + text.len()..])
+    };
+    if text.is_empty() {
+        0
+    } else {
+        line.match_indices(text).map(|(start, _)| start).filter(is_whole).count()
+    }
 }

@@ -16,6 +16,17 @@ pub enum PlaceError {
     /// No file and no commit has this name.
     #[error("there is no file or commit \"{0}\" in this repository")]
     Unknown(String),
+    /// The file is gone.
+    #[error("{path} was deleted")]
+    Deleted {
+        /// Its path.
+        path: String,
+        /// The start of the id of the commit that deleted it.
+        commit: String,
+    },
+    /// A link to a branch names a repository that is none of this one's remotes.
+    #[error("the link is to another repository than this one")]
+    OtherRepository,
     /// The end of several paths is this name.
     #[error("several files are called {name}: {}", abbreviate_list(paths))]
     Ambiguous {
@@ -77,13 +88,13 @@ impl PlaceError {
     pub fn remedy(&self) -> String {
         let quoted = messaging_runtime::program::quoted;
         match self {
-            Self::Empty | Self::Unknown(_) => EXAMPLES.to_owned(),
-            Self::Ambiguous { paths, .. } => {
-                format!(
-                    "type more of the path, as in {}.",
-                    paths.first().map_or("", String::as_str)
-                )
+            Self::Unknown(typed) if typed.contains(' ') && !typed.contains('/') => {
+                "put the place first, as in `messaging why src/price.py:42 \"Why no cache?\"`. For a question without a line, use `messaging ask`.".to_owned()
             }
+            Self::Deleted { commit, .. } => format!("run `messaging why {commit}`, which is the commit that deleted it."),
+            Self::OtherRepository => "run the command in a clone of that repository, or type FILE:LINE.".to_owned(),
+            Self::Empty | Self::Unknown(_) => EXAMPLES.to_owned(),
+            Self::Ambiguous { .. } => "type the whole path of one of them.".to_owned(),
             Self::NotALine { path, .. } => {
                 format!("type {path}:42 for a line, {path}:40-48 for several, or only {path}.")
             }
@@ -106,7 +117,7 @@ impl PlaceError {
             Self::NotFetched(_) => {
                 "run `git fetch` in its repository, and then this command there.".to_owned()
             }
-            Self::EmptyRange(_) => "put the older commit first, as in main..HEAD.".to_owned(),
+            Self::EmptyRange(_) => "name an older commit, and then a newer one, as in main..HEAD.".to_owned(),
             Self::Shallow(_) => "run `git fetch --unshallow`, and then this command.".to_owned(),
             Self::Partial(path) => {
                 format!("run `git blame {}` once, which downloads it.", quoted(path))

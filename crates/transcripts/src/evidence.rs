@@ -48,14 +48,23 @@ pub enum MatchBasis {
 /// An edit or a command in a conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WorkStep {
-    /// False for a list of commands that failed, perhaps before the edit.
-    pub(crate) has_succeeded: bool,
+    pub(crate) certainty: StepCertainty,
     pub(crate) at: Ms,
     /// When the agent asked for it. One command can edit, commit, and then run the tests.
     pub(crate) started_at: Ms,
     /// The index of the conversation, and of its file.
     pub(crate) conversation: Reverse<usize>,
     pub(crate) file: usize,
+}
+
+/// How sure it is that a step changed a line. A surer step wins over a later one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum StepCertainty {
+    /// It is in a list of commands that failed, or it came just after the commit.
+    Doubtful,
+    /// It wrote the whole file, which may already have had the line.
+    Overwrite,
+    Exact,
 }
 
 /// A conversation that belongs to a change.
@@ -153,7 +162,8 @@ impl<'a> EvidenceCollector<'a> {
 
     /// Whether a conversation that ended at this time could still change the result.
     pub(crate) fn needs_conversations_ending(&self, ended_at: Ms) -> bool {
-        let is_settled = |step: &WorkStep| step.has_succeeded && step.at > ended_at;
+        let is_settled =
+            |step: &WorkStep| step.certainty == StepCertainty::Exact && step.at > ended_at;
         let settled = self.asked_writers.values().filter(|step| is_settled(step)).count();
         settled == 0 || self.asked.as_ref().is_none_or(|asked| settled < asked.count())
     }
@@ -164,11 +174,17 @@ impl<'a> EvidenceCollector<'a> {
         edited: &Path,
         checkouts: &CheckoutFinder<'_>,
         start: FolderRelation,
-        step: WorkStep,
+        mut step: WorkStep,
     ) {
         if step.started_at > self.until() {
             return;
         }
+        if step.started_at > self.until().minus(COMMIT_SLACK_MS - 1_000) {
+            step.certainty = StepCertainty::Doubtful;
+        } else if edit.overwrites {
+            step.certainty = step.certainty.min(StepCertainty::Overwrite);
+        }
+
         let same_path = self.files.iter().enumerate().find_map(|(index, file)| {
             let found =
                 file.paths().find_map(|path| checkouts.match_same_path(edited, path, start));

@@ -108,11 +108,28 @@ fn find_file_place(typed: &str, folder: &Path) -> Result<(Repository, CodePlace)
         return Ok((repository, place));
     }
     if let Some((name, after)) = typed.rsplit_once([':', '#'])
+        && !name.is_empty()
         && find_file(name, folder)?.is_some()
     {
         return Err(PlaceError::NotALine { path: name.to_owned(), typed: after.to_owned() });
     }
-    Err(PlaceError::Unknown(readings[0].0.to_owned()))
+    Err(describe_unknown(&repository, readings[0].0))
+}
+
+fn describe_unknown(repository: &Repository, name: &str) -> PlaceError {
+    if let Ok(id) = repository.run(&["rev-list", "-1", "HEAD", "--", name])
+        && !id.is_empty()
+        && !has_file(repository, "HEAD", name)
+    {
+        return PlaceError::Deleted { path: name.to_owned(), commit: format!("{id:.7}") };
+    }
+
+    // Only one end of a range may be wrong.
+    let ends = name.split("..").filter(|end| !end.is_empty() && !name.contains("../"));
+    let missing = ends
+        .map(|end| end.trim_start_matches('.'))
+        .find(|end| resolve_name(repository, end).is_none());
+    PlaceError::Unknown(missing.unwrap_or(name).to_owned())
 }
 
 /// Returns a file's repository, its commit if the name has one, and its path from the root.

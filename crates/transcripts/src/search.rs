@@ -14,7 +14,7 @@ use crate::change::CodeChange;
 use crate::checkouts::{CheckoutFinder, FolderRelation, absolute};
 use crate::dialogue::DialogueEntry;
 use crate::edit::{FileEdit, edits_of_command, runs_git_commit};
-use crate::evidence::{Evidence, EvidenceCollector, WorkStep};
+use crate::evidence::{Evidence, EvidenceCollector, StepCertainty, WorkStep};
 use crate::records::{CallFilter, RecordSelection, TranscriptEvent, TurnTree, read_events};
 use crate::words::{SearchWords, WordCounts};
 
@@ -143,7 +143,7 @@ impl<'a> ConversationSearch<'a> {
                     return ControlFlow::Break(());
                 }
                 let step = WorkStep {
-                    has_succeeded: true,
+                    certainty: StepCertainty::Exact,
                     at,
                     started_at: at,
                     conversation: Reverse(index),
@@ -206,9 +206,12 @@ impl ReadConversation<'_> {
             TranscriptEvent::Edit(edit) => edits.push(edit),
             TranscriptEvent::Command(run) => {
                 step.started_at = run.started_at.unwrap_or(step.at).min(step.at);
-                step.has_succeeded = run.exit_status.is_none_or(|status| status == 0);
+                let has_succeeded = run.exit_status.is_none_or(|status| status == 0);
+                if !has_succeeded {
+                    step.certainty = StepCertainty::Doubtful;
+                }
                 // In a list of commands, the failure may be that of the tests after the edit.
-                if step.has_succeeded || run.text.contains(['\n', ';', '&']) {
+                if has_succeeded || run.text.contains(['\n', ';', '&']) {
                     edits = edits_of_command(&run);
                 }
                 if runs_git_commit(&run) {

@@ -116,13 +116,13 @@ impl ChangeStory {
         }
 
         let own = search.own_conversations();
-        let code =
+        let words =
             query.change.as_ref().map(|change| code_words(repository, change)).unwrap_or_default();
         Self {
             repository: repository.clone(),
             change: query.change,
             conversations,
-            words: PassageWords { question: query.question, code },
+            words: PassageWords { question: query.question, ..words },
             conversation_count: own.len(),
             oldest: own.iter().map(|(_, saved)| saved.started_at()).min(),
             unreadable: search.unreadable,
@@ -187,13 +187,17 @@ fn guess(search: &mut ConversationSearch<'_>, query: &StoryQuery) -> Vec<(usize,
 }
 
 /// Collects the names in the asked lines, and with less weight those around them, the file's name and the commit's subject.
-fn code_words(repository: &Repository, change: &CodeChange) -> SearchWords {
+fn code_words(repository: &Repository, change: &CodeChange) -> PassageWords {
     let mut words = SearchWords::default();
     let subject = change.commit.as_ref().map_or("", |commit| &commit.subject);
-    let Some(changed) = &change.lines else { return SearchWords::of(subject) };
+    let Some(changed) = &change.lines else {
+        let words = SearchWords::of(subject);
+        return PassageWords { line: words.clone(), code: words, ..PassageWords::default() };
+    };
     for line in &changed.lines {
         words.add_code(&line.text, 1.0);
     }
+    let line = words.clone();
     words.add_prose(subject, 0.3);
     words
         .add_code(&Path::new(&changed.path).file_stem().unwrap_or_default().to_string_lossy(), 0.3);
@@ -209,5 +213,5 @@ fn code_words(repository: &Repository, change: &CodeChange) -> SearchWords {
     for (_, line) in nearby {
         words.add_code(line, 0.5);
     }
-    words
+    PassageWords { line, code: words, ..PassageWords::default() }
 }

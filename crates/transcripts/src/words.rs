@@ -61,7 +61,9 @@ impl SearchWords {
         }
     }
 
-    pub(crate) const fn is_empty(&self) -> bool {
+    /// Whether there is no word that could tell one text from another.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 

@@ -148,7 +148,7 @@ impl Repository {
             errors.take(4_096).read_to_end(&mut words)?;
             return Err(self.git_error(&words));
         }
-        Ok(String::from_utf8_lossy(&output).into_owned())
+        Ok(decode_text(&output))
     }
 
     fn git_error(&self, words: &[u8]) -> RepositoryError {
@@ -227,6 +227,17 @@ impl Repository {
             name: git_ref.to_owned(),
         })
     }
+}
+
+/// Reads UTF-8, and any other byte as Latin-1, so that different texts stay different.
+#[must_use]
+pub fn decode_text(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text += chunk.valid();
+        text.extend(chunk.invalid().iter().copied().map(char::from));
+    }
+    text
 }
 
 /// Whether a path is in the repository or a worker's worktree, or links there.

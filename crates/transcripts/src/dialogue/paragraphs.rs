@@ -7,7 +7,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use super::{DialogueEntry, EntryKind};
 
 /// A longer paragraph is offered in parts, each of whole sentences or lines.
-const PART_BYTES: usize = 280;
+const PART_BYTES: usize = 200;
 /// A text that has no sentences, such as minified JSON, is split between words beyond this.
 const SENTENCE_BYTES: usize = 700;
 const MAX_INDENT: usize = 3;
@@ -158,6 +158,10 @@ impl MarkdownWriter {
             && self.text.get(start..) != Some(&address)
         {
             self.text += &format!(" ({address})");
+            // An item that starts with a link is most often one of a list of sources.
+            if !self.lists.is_empty() && start <= "1. ".len() {
+                self.kind = ParagraphKind::Verbatim;
+            }
         }
     }
 

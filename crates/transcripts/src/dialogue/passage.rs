@@ -15,8 +15,10 @@ use crate::words::SearchWords;
 /// How many turns before the edit's are searched without a question.
 const EARLIER_TURNS: usize = 3;
 /// A longer request shows only its start and its end, and a longer last list only its last item.
-const REQUEST_ROWS: usize = 6;
-const LAST_BLOCK_ROWS: usize = 5;
+const REQUEST_ROWS: usize = 5;
+const LAST_BLOCK_ROWS: usize = 3;
+/// The room that the paragraphs for a question leave to those about the code.
+const CODE_ROWS: usize = 3;
 /// A paragraph with less than this share of the best score would only distract.
 const MIN_SHARE_OF_BEST: f64 = 0.3;
 const REASON_WORDS: [&str; 16] = [
@@ -57,7 +59,8 @@ pub struct PassageSize {
 pub struct PassageWords {
     /// The words of the question, if one was asked.
     pub question: SearchWords,
-    /// The names in the code around the line.
+    /// The names in the asked lines alone, and together with those around them.
+    pub(crate) line: SearchWords,
     pub(crate) code: SearchWords,
 }
 
@@ -102,17 +105,24 @@ impl Dialogue {
         let main = self.main_edit.or(best).unwrap_or(self.main_index());
 
         builder.choose_turn(self.turn_of(main));
-        builder.fill(&question_scores, size.rows, |_text| true);
-        let code_scores = builder.score_by_code(&words.code, main);
+        builder.fill(&question_scores, size.rows.saturating_sub(CODE_ROWS), |_text| true);
+        let code_scores = builder.score_by_code(words, main);
         builder.fill(&code_scores, size.rows, |text| best.is_none() && gives_reason(text));
         builder.finish()
+    }
+
+    /// Whether anybody used any of these words.
+    #[must_use]
+    pub fn mentions(&self, words: &SearchWords) -> bool {
+        let said = self.entries.iter().filter(|entry| !entry.kind.is_work());
+        words.score_texts(said.map(|entry| entry.text.as_str())).iter().any(|score| *score > 0.0)
     }
 
     /// Returns the entries of a turn, and of the three before it.
     fn nearby(&self, index: usize) -> Range<usize> {
         let turn = self.turn_of(index);
-        let earliest =
-            self.earlier_turns(turn.start).last().map_or(turn.start, |earlier| earlier.start);
+        let previous = self.turn_of(turn.start.saturating_sub(1));
+        let earliest = self.earlier_turns(turn.start).last().unwrap_or(previous).start;
         earliest..turn.end
     }
 
@@ -173,6 +183,18 @@ impl<'a> PassageBuilder<'a> {
         }
         self.choose_last_words(turn.clone());
 
+        // A prompt that interrupted the agent adds to the request before it.
+        if let Some(last) = turn.start.checked_sub(1)
+            && request.is_some()
+            && entries[last].kind.speaker() != "agent"
+            && let Some(earlier) = self.dialogue.request_of(&self.dialogue.turn_of(last))
+            && entries[last].kind != EntryKind::PersonsCommand
+            && !entries[earlier].text.starts_with('/')
+        {
+            self.choose_request(earlier);
+            request = Some(earlier);
+        }
+
         // "Yes, do that" needs what it answers, and the request before that.
         let is_reply = |request: Option<usize>| {
             request.is_some_and(|index| is_short_reply(&entries[index].text))
@@ -224,7 +246,9 @@ impl<'a> PassageBuilder<'a> {
         };
         let parts = self.parts_of(entry);
         let paragraph = |index: usize| &self.candidates[index].paragraph;
-        let is_prose = |index: &usize| paragraph(*index).kind == ParagraphKind::Prose;
+        let is_prose = |index: &usize| {
+            paragraph(*index).kind == ParagraphKind::Prose && !paragraph(*index).text.ends_with(':')
+        };
         let Some(last) = parts.clone().rfind(is_prose).or(parts.clone().next_back()) else {
             return;
         };
@@ -251,14 +275,18 @@ impl<'a> PassageBuilder<'a> {
     }
 
     /// Scores the paragraphs of the nearby turns. The agent's words just before the edit count even without any name.
-    fn score_by_code(&self, code: &SearchWords, main: usize) -> Vec<f64> {
+    fn score_by_code(&self, words: &PassageWords, main: usize) -> Vec<f64> {
         let entries = &self.dialogue.entries;
         let nearby = self.dialogue.nearby(main);
         let turn = self.dialogue.turn_of(main);
         let before_edit =
             (turn.start..main).rfind(|index| entries[*index].kind == EntryKind::Agent);
-        let mut scores = self.score(code);
-        for (score, Candidate { entry, paragraph, .. }) in scores.iter_mut().zip(&self.candidates) {
+        let mut scores = self.score(&words.code);
+        // The neighbouring lines often come from the turn before, whose reasons were for them.
+        let line_scores = self.score(&words.line);
+        for (index, (score, Candidate { entry, paragraph, .. })) in
+            scores.iter_mut().zip(&self.candidates).enumerate()
+        {
             let is_said = match entries[*entry].kind {
                 EntryKind::Pasted | EntryKind::PersonsCommand => false,
                 // Codex does not mark a pasted log.
@@ -270,7 +298,7 @@ impl<'a> PassageBuilder<'a> {
             if !is_said || !nearby.contains(entry) {
                 *score = 0.0;
             } else if !turn.contains(entry) {
-                *score *= 0.6;
+                *score = 0.6 * line_scores[index];
             } else if gives_reason(&paragraph.text) {
                 *score += if Some(*entry) == before_edit { 2.0 } else { 1.0 };
             }
@@ -342,6 +370,10 @@ impl CommitSummary {
         let mut parts =
             PassageBuilder::of(&dialogue, 0..dialogue.entries.len(), size.columns).candidates;
         let first_block = parts.first().map_or(0, |part| part.paragraph.block);
+        let introduces = parts
+            .iter()
+            .any(|part| part.paragraph.block == first_block && part.paragraph.text.ends_with(':'));
+        let paragraph_count = paragraph_count.saturating_add(introduces.into());
         parts.retain(|part| part.paragraph.block - first_block < paragraph_count);
         let mut rows = 0;
         for part in &mut parts {

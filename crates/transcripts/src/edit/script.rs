@@ -4,8 +4,9 @@
 use super::{FileEdit, TextReplacement};
 use crate::diff::DiffHunk;
 
-/// How many files and replacements of one script count.
+/// How many commands of a `sed` script count, and how many texts of a program.
 const MAX_PARTS: usize = 32;
+const MAX_LITERALS: usize = 400;
 
 /// A quoted text in a program.
 struct TextLiteral<'a> {
@@ -35,11 +36,7 @@ pub(super) fn edits_of_sed(arguments: &[String]) -> Vec<FileEdit> {
     for script in scripts {
         read_sed_script(script, is_extended, &mut edit);
     }
-    files
-        .into_iter()
-        .take(MAX_PARTS)
-        .map(|file| FileEdit { path: file.clone(), ..edit.clone() })
-        .collect()
+    edit.in_files(files)
 }
 
 fn read_sed_script(script: &str, is_extended: bool, edit: &mut FileEdit) {
@@ -124,16 +121,16 @@ fn split_at_delimiter(text: &str, delimiter: char) -> (&str, &str) {
 
 /// Reads a program that writes files. Each file that it names gets all of its texts.
 pub(super) fn edits_of_program(program: &str) -> Vec<FileEdit> {
-    if !program.contains("write") {
+    let printed = ["stdout.write", "stderr.write"].map(|call| program.matches(call).count());
+    if program.matches("write").count() <= printed.iter().sum() {
         return Vec::new();
     }
 
     let mut paths = Vec::new();
     let mut edit = FileEdit::default();
     let literals = literals_of(program);
-    let mut literals = literals.iter().peekable();
+    let mut literals = literals.iter().take(MAX_LITERALS).peekable();
     while let Some(literal) = literals.next() {
-        let last_line = literal.before.lines().last().unwrap_or_default();
         let is_old = ["replace(", "replaceAll(", "sub(", "old"]
             .iter()
             .any(|sign| literal.before.contains(sign));
@@ -146,17 +143,28 @@ pub(super) fn edits_of_program(program: &str) -> Vec<FileEdit> {
             edit.replacements.extend(replaced.replacements);
         } else if is_path(&literal.text) && !paths.contains(&&literal.text) {
             paths.push(&literal.text);
-        } else if !last_line.contains("old")
-            && (last_line.contains("write") || literal.text.contains('\n'))
-        {
+        } else if is_written(literal, program) {
             edit.hunks.push(DiffHunk::replacing("", &literal.text));
         }
     }
-    paths
-        .into_iter()
-        .take(MAX_PARTS)
-        .map(|path| FileEdit { path: path.clone(), ..edit.clone() })
-        .collect()
+    edit.in_files(paths)
+}
+
+/// Whether a text goes into a file, and does not only mark a place in it.
+fn is_written(literal: &TextLiteral<'_>, program: &str) -> bool {
+    let statement =
+        literal.before.lines().last().unwrap_or_default().trim_end_matches(['r', 'f', ' ']);
+    let Some(assigned) = statement.strip_suffix('=') else {
+        return literal.text.contains('\n')
+            || statement.ends_with("write(")
+            || statement.ends_with("write_text(");
+    };
+
+    let name = assigned.trim_end().rsplit([' ', ';']).next().unwrap_or_default();
+    let is_searched = ["replace(", "index(", "find(", "split(", "assert "]
+        .iter()
+        .any(|call| program.contains(&format!("{call}{name}")));
+    literal.text.contains('\n') && !is_searched && !name.contains("old")
 }
 
 fn literals_of(program: &str) -> Vec<TextLiteral<'_>> {

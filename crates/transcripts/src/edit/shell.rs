@@ -46,18 +46,19 @@ pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
     }
 
     let commands = shell_words::split(&run.text);
+    let has_scratch = run.text.contains("mktemp");
     let mut folder = PathBuf::from(&run.folder);
     let mut edits = Vec::new();
     for (index, command) in commands.iter().enumerate() {
         let (program, arguments) = split_program(command);
         if let ("cd" | "pushd", [target]) = (program, arguments) {
-            folder = resolve(&folder, target);
+            folder = resolve(&folder, target, has_scratch);
         }
 
-        let piped = commands[..index].last().filter(|_| command.is_piped).map(printed_text);
-        let input = piped.unwrap_or_default() + &command.input;
+        let piped = if command.is_piped { commands[..index].last() } else { None };
+        let input = piped.map(printed_text).unwrap_or_default() + &command.input;
         for mut edit in written_by(command, &input).into_iter().take(MAX_EDITS - edits.len()) {
-            edit.path = resolve(&folder, &edit.path).to_string_lossy().into_owned();
+            edit.path = resolve(&folder, &edit.path, has_scratch).to_string_lossy().into_owned();
             edits.push(edit);
         }
     }
@@ -80,15 +81,19 @@ pub(crate) fn runs_git_commit(run: &CommandRun) -> bool {
 
 fn written_by(command: &ShellCommand, input: &str) -> Vec<FileEdit> {
     let (program, arguments) = split_program(command);
+    let write = |file: &str, text: &str| {
+        vec![FileEdit { overwrites: !command.appends, ..FileEdit::writing(file, text) }]
+    };
     let operands = || arguments.iter().filter(|word| !word.starts_with('-'));
     match (
         program.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.'),
         &command.output_file,
     ) {
-        ("echo" | "printf", Some(file)) => vec![FileEdit::writing(file, &printed_text(command))],
-        ("cat", Some(file)) => vec![FileEdit::writing(file, input)],
+        ("echo" | "printf", Some(file)) => write(file, &printed_text(command)),
+        ("cat", Some(file)) => write(file, input),
         ("tee", _) => {
-            operands().take(MAX_EDITS).map(|file| FileEdit::writing(file, input)).collect()
+            let overwrites = !arguments.iter().any(|word| word == "-a" || word == "--append");
+            FileEdit { overwrites, ..FileEdit::writing("", input) }.in_files(operands())
         }
         ("Set-Content" | "Add-Content" | "Out-File", _) => {
             let text = operands().skip(1).fold(input.to_owned(), |text, word| text + "\n" + word);
@@ -166,11 +171,14 @@ fn is_in_place(arguments: &[String]) -> bool {
     })
 }
 
-/// Joins a path to a folder. A variable at its start most often stands for that folder.
-fn resolve(folder: &Path, path: &str) -> PathBuf {
+/// Joins a path to a folder. A variable at its start most often stands for that folder, unless the command uses a temporary one.
+fn resolve(folder: &Path, path: &str, has_scratch: bool) -> PathBuf {
     let (first, rest) = path.split_once('/').unwrap_or((path, ""));
     match std::env::home_dir() {
         Some(home) if ["~", "$HOME"].contains(&first) => home.join(rest),
+        _ if first.starts_with('$') && (has_scratch || first.to_lowercase().contains("tmp")) => {
+            std::env::temp_dir().join(rest)
+        }
         _ if first.starts_with('$') => folder.join(rest),
         _ => folder.join(path),
     }

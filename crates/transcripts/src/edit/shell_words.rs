@@ -10,6 +10,7 @@ pub(super) struct ShellCommand {
     pub(super) words: Vec<String>,
     /// The file after `>` or `>>`.
     pub(super) output_file: Option<String>,
+    pub(super) appends: bool,
     /// The text of its here-document.
     pub(super) input: String,
     /// Whether it reads the output of the command before it.
@@ -85,7 +86,7 @@ impl ShellSplitter<'_> {
     fn read_output_sign(&mut self) {
         let is_for_errors = self.word.take_if(|word| word == "2").is_some();
         self.end_word();
-        self.skip('>');
+        self.current.appends |= self.skip('>') && !is_for_errors;
         self.role =
             if self.skip('&') || is_for_errors { WordRole::Ignored } else { WordRole::OutputFile };
     }

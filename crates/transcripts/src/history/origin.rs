@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::change::ChangedLine;
-use crate::code_text::{CodeText, count_alphanumeric};
+use crate::code_text::{CodeText, count_alphanumeric, without_layout};
 use crate::contents::CommitDiff;
 use crate::diff::{DiffLine, FileDiff, LineKind, of_kind};
 
@@ -50,18 +50,33 @@ impl<'a> RemovedLines<'a> {
         let mut origins = BTreeMap::<_, Vec<_>>::new();
         let Some(file) = self.diff.file(path) else { return origins };
         let mut by_number = BTreeMap::<_, Vec<_>>::new();
-        for line in lines.iter().take(MAX_SEARCHED_BYTES / self.text.byte_count().max(1)) {
+        for line in lines {
             by_number.entry(line.number).or_default().push(line);
         }
 
+        let mut searches_left = MAX_SEARCHED_BYTES / self.text.byte_count().max(1);
         for run in file.runs() {
+            let removed: Vec<_> = of_kind(run, LineKind::Removed).collect();
             let added = CodeText::of(of_kind(run, LineKind::Added).map(|line| line.text.as_str()));
             for (index, added_line) in of_kind(run, LineKind::Added).enumerate() {
                 let Some(lines) = by_number.get(&added_line.number) else { continue };
-                for (old_file, _, number) in self.find_origin(file, run, &added, index) {
-                    let moved =
-                        lines.iter().map(|line| ChangedLine { number: *number, ..(*line).clone() });
+                let mut add = |old_file: &FileDiff, number| {
+                    let moved = lines.iter().map(|line| ChangedLine { number, ..(*line).clone() });
                     origins.entry(old_file.old_path.clone()).or_default().extend(moved);
+                };
+
+                // A formatter mostly changes lines one for one, and that needs no search.
+                let text = added.line(index);
+                if let Some(old) = removed.get(index)
+                    && !text.is_empty()
+                    && without_layout(&old.text) == text
+                {
+                    add(file, old.old_number);
+                } else if searches_left > 0 {
+                    searches_left -= 1;
+                    for (old_file, _, number) in self.find_origin(file, run, &added, index) {
+                        add(old_file, *number);
+                    }
                 }
             }
         }

@@ -6,6 +6,7 @@ use percent_encoding::percent_decode_str;
 
 use super::{CodePlace, FilePlace, find_commits, has_file, lines, resolve_name};
 use crate::error::PlaceError;
+use crate::reference::CodeReference;
 
 /// The parts of a link after which a commit or a branch follows, and then perhaps a path.
 const MARKERS: [&str; 11] = [
@@ -60,6 +61,9 @@ impl ParsedLink {
 impl ForgeLink {
     /// Finds the place at the link's own commit.
     pub(super) fn find(&self, repository: &Repository) -> Result<CodePlace, PlaceError> {
+        if self.is_to_other_repository(repository) {
+            return Err(PlaceError::OtherRepository);
+        }
         if let Some(place) = self.find_by_parameters(repository) {
             return place;
         }
@@ -83,6 +87,26 @@ impl ForgeLink {
             missing.get_or_insert(format!("commit or branch {name}"));
         }
         Err(missing.map_or(PlaceError::UnknownLink, PlaceError::NotFetched))
+    }
+
+    /// Every repository has a `main`, so a link without a commit's id must have this one's name, or that of a remote.
+    fn is_to_other_repository(&self, repository: &Repository) -> bool {
+        let remotes =
+            repository.run(&["config", "--get-regexp", r"^remote\..*\.url$"]).unwrap_or_default();
+        let own_name = repository.name();
+        let urls = remotes
+            .lines()
+            .filter_map(|url| url.trim_end_matches('/').rsplit(['/', ':', ' ']).next());
+        let names: Vec<_> =
+            urls.chain([own_name.as_str()]).map(|name| name.trim_end_matches(".git")).collect();
+
+        let is_own = |part: &String| {
+            names.iter().any(|name| name.eq_ignore_ascii_case(part.trim_end_matches(".git")))
+        };
+        let mut words = self.parts.iter().chain(self.parameters.iter().map(|(_, value)| value));
+        let has_id = words
+            .any(|word| CodeReference::commit_ids(word.trim_start_matches("GC")).next().is_some());
+        !has_id && !self.parts.iter().any(is_own)
     }
 
     /// Reads the parts after a marker. A branch may have slashes, so each split into a name and a path is tried.

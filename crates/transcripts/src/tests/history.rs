@@ -21,6 +21,8 @@ fn a_line_is_followed_only_through_a_commit_that_also_removed_it() {
         (format!("    {LINE}{others}"), 1, "Ada"),
         (LINE.replace('\'', "\"") + &others, 1, "Ada"),
         (format!("{wrapped}{others}"), 3, "Ada"),
+        (LINE.replace("price must", "price, must") + &others, 1, "Bob"),
+        (LINE.replace("price > 0", "pri, ce > 0") + &others, 1, "Bob"),
         (LINE.replace('>', ">=") + &others, 1, "Bob"),
         (LINE.replace('0', "0.5") + &others, 1, "Bob"),
     ] {
@@ -32,6 +34,25 @@ fn a_line_is_followed_only_through_a_commit_that_also_removed_it() {
 
         computer.commit("Bob");
         assert_eq!(computer.subjects(&place), [expected], "{text}");
+    }
+}
+
+#[test]
+fn a_change_of_quotes_is_passed_in_any_file_and_a_change_of_letters_in_none() {
+    let table = "  'enabled',\n".repeat(6_000);
+    for (attributes, old, new, expected) in [
+        ("", table.as_bytes(), table.replace('\'', "\"").as_bytes(), "Ada"),
+        ("* -diff", b"name = 'abc'", b"name = \"abc\";", "Ada"),
+        ("", b"name = 'caf\xe9'", b"name = \"caf\xe9\"", "Ada"),
+        ("", b"name = 'caf\xe9'", b"name = 'caf\xe8'", "Bob"),
+    ] {
+        let computer = ComputerFixture::new();
+        computer.write(".gitattributes", attributes);
+        for (bytes, subject) in [(old, "Ada"), (new, "Bob")] {
+            fs::write(computer.shop.join("a.py"), bytes).unwrap();
+            computer.commit(subject);
+        }
+        assert_eq!(computer.subjects("a.py"), [expected], "{attributes}");
     }
 }
 
@@ -51,7 +72,7 @@ fn a_line_that_moved_to_another_file_keeps_its_commit_and_its_old_place() {
 }
 
 #[test]
-fn a_range_lists_removals_and_follows_ancestry_whatever_the_dates() {
+fn a_range_lists_removals_and_follows_ancestry_despite_the_dates() {
     let computer = ComputerFixture::new();
     let lines = |middle: &str| format!("{}{middle}{}", filler("first", 4), filler("last", 4));
     computer.hour.set(90);
@@ -116,7 +137,7 @@ fn a_list_of_ignored_revisions_is_used_or_else_reported() {
 }
 
 #[test]
-fn a_partial_or_shallow_clone_says_what_it_lacks() {
+fn a_partial_or_shallow_clone_names_its_limit() {
     let mut computer = ComputerFixture::new();
     computer.write("other.py", "old\n");
     computer.commit_file("a.py", LINE, "Write");

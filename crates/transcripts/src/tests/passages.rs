@@ -88,7 +88,7 @@ fn a_passage_has_the_request_its_asides_the_reason_and_the_last_paragraph() {
 }
 
 #[test]
-fn a_short_reply_is_shown_with_what_it_answers_and_the_request_before() {
+fn a_short_reply_is_shown_with_its_question_and_the_request_before() {
     for harness in [ClaudeCode, Codex] {
         let records = [
             prompt(harness, REQUEST),
@@ -101,6 +101,24 @@ fn a_short_reply_is_shown_with_what_it_answers_and_the_request_before() {
         let expected =
             format!("You: {REQUEST}\nAgent: Shall I read from the database?\nYou: Yes, do that\n");
         assert_eq!(passage_of(harness, &records, ""), expected);
+    }
+}
+
+#[test]
+fn a_prompt_that_interrupted_the_agent_is_shown_with_the_request_before() {
+    for harness in [ClaudeCode, Codex] {
+        let addition = "The whole backend is in the folder next to this one.";
+        let sources = "Done.\n\nSources:\n- [The manual](https://example.org/manual)";
+        let records = [
+            prompt(harness, REQUEST),
+            prompt(harness, addition),
+            edit(harness),
+            says(harness, sources),
+        ];
+        assert_eq!(
+            passage_of(harness, &records, ""),
+            format!("You: {REQUEST}\nYou: {addition}\nAgent: Done. […]\n")
+        );
     }
 }
 

@@ -132,15 +132,23 @@ fn a_forges_link_is_read_at_its_own_commit() {
 }
 
 #[test]
-fn a_bad_place_gets_its_cause_and_what_to_type() {
+fn a_bad_place_gets_its_cause_and_a_remedy() {
     let (computer, _) = shop();
+    computer.commit_file("old.py", "x", "Add");
+    computer.git("rm old.py");
+    computer.commit("Delete");
     let long = "x".repeat(100_000);
     for (place, cause, remedy) in [
         ("", "empty", "price.py:42"),
         (&long, "no file or commit", "price.py:42"),
         ("missing.py:1", "\"missing.py\"", "price.py:42"),
         ("--output=x", "no file or commit", "price.py:42"),
-        ("util.py:1", "src/util.py, tests/util.py", "src/util.py"),
+        ("util.py:1", "src/util.py, tests/util.py", "whole path"),
+        ("#105", "no file or commit", "price.py:42"),
+        ("why is this here?", "no file or commit", "place first"),
+        ("master..HEAD", "\"master\"", "price.py:42"),
+        ("old.py:1", "was deleted", "messaging why "),
+        ("https://forge.example/a/b/blob/main/src/util.py", "another repository", "clone"),
         ("src/util.py:2", "from 1 to 1", "src/util.py:1"),
         ("src/util.py:0", "from 1 to 1", "src/util.py:1"),
         ("my price.py:8-4", "from 1 to 9", "price.py:4-8"),
@@ -150,7 +158,7 @@ fn a_bad_place_gets_its_cause_and_what_to_type() {
         ("logo.png:1", "not text", "git log"),
         ("empty.py", "empty", "git log"),
         ("HEAD..HEAD~", "no commits", "main..HEAD"),
-        ("https://forge.example/a/b/pull/7/files", "names no commit", "permalink"),
+        ("https://forge.example/a/shop/pull/7/files", "names no commit", "permalink"),
         ("https://forge.example/a/b/blob/abcdef12/a.py#L1", "abcdef12", "git fetch"),
     ] {
         let error = computer.history(place).unwrap_err();

@@ -67,15 +67,38 @@ fn the_last_writer_before_the_commit_wins_in_any_checkout_of_the_repository() {
 
     for folder in ["acme/shop", "clone", "worktree", "acme/shop/worktrees/deleted"] {
         for command in [
-            "echo 'TEXT' >price.py",
+            "echo 'TEXT' >>price.py",
             "printf '%s\\n' 'TEXT' | tee -a price.py",
-            "cd $ROOT; cat <<-END >price.py\nTEXT\nEND",
+            "cd $ROOT; cat <<-END >>price.py\nTEXT\nEND",
         ] {
             computer.hour.set(hour);
             computer.save("right", folder, &bash(&command.replace("TEXT", LINE), ""));
             assert_eq!(computer.why("price.py:1"), ["right: Line"], "{folder} {command}");
         }
         assert_eq!(computer.why("price.py:2"), ["right: Commit"], "{folder}");
+    }
+}
+
+#[test]
+fn a_later_command_that_only_keeps_or_names_a_line_does_not_take_it_from_its_writer() {
+    let computer = ComputerFixture::new();
+    computer.save("right", "acme/shop", &write("a.py", LINE));
+    computer.tick();
+    computer.commit_file("a.py", LINE, "Add");
+    let doubling = format!("echo '{LINE}' >a.py{}", "; sed -i s/item/itemitem/ a.py".repeat(40));
+
+    for command in [
+        "cat >a.py <<'END'\nTEXT\nEND",
+        "echo 'TEXT' | tee a.py",
+        "echo 'TEXT' >>$TMPDIR/a.py",
+        "cd \"$(mktemp -d)\" && echo 'TEXT' >>a.py",
+        "python3 <<'END'\nanchor='''TEXT\n'''\ns=open('a.py').read().replace(anchor, anchor+'log()\\n')\nopen('a.py','w').write(s)\nEND",
+        "python3 <<'END'\nsys.stdout.write(str('TEXT' in open('a.py').read()))\nEND",
+        &doubling,
+    ] {
+        computer.hour.set(1);
+        computer.save("later", "acme/shop", &bash(&command.replace("TEXT", LINE), ""));
+        assert_eq!(computer.why("a.py:1"), ["right: Line"], "{command}");
     }
 }
 

@@ -252,6 +252,10 @@ def test_codexs_prompts_commands_and_edits_are_read(lab):
     shell(lab.bob, "git add .; git commit -qm 'Raise the timeouts'")
 
     for path in ("src/sed.py", "src/patch.py", "renamed.py", "src/subagent.py"):
-        assert re.findall(r"[A-Z]+-WORDS", record.words(f"{path}:1")) == ["REQUEST-WORDS", "ASIDE-WORDS", "ANSWER-WORDS"]
+        assert re.findall(r"[A-Z]+-WORDS", record.words(f"{path}:1")) == [
+            "REQUEST-WORDS",
+            "ASIDE-WORDS",
+            "ANSWER-WORDS",
+        ]
     assert record.words("rates.py:1").startswith("PLAN-WORDS")
     record.check(["fees.py:1"], ".codex/sessions")

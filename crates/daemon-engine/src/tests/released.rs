@@ -37,10 +37,11 @@ impl ReleasedDataFixture {
         let mut bench = self.start();
         bench.admin(0);
 
-        // Older versions left unread mail with its agent after `ask: request`. One yes brings it back whole.
+        // Versions before 0.6.0 left unread mail with its agent after `ask: request`. One yes brings it back whole.
+        let was_withheld = self.text("answers.jsonl").contains("lost_right");
         let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap();
         for request in waiting["requests"].as_array().unwrap() {
-            if request["hold"]["cause"] == "lost_right" {
+            if request["hold"]["cause"] == "lost_right" && !was_withheld {
                 bench
                     .call(0, CONN, "request.answer", json!({"id": request["id"], "answer": "once"}))
                     .unwrap();

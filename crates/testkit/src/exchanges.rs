@@ -67,8 +67,8 @@ struct ExchangeSim {
     unfinished: BTreeMap<String, Value>,
     /// Whether each device's agent has a waiter.
     can_be_woken: [bool; 2],
-    /// The agent's answer that the asker has read last.
-    last_answer: Option<String>,
+    /// The answer that the asker has read last, with the agent or mailbox that gave it.
+    last_answer: Option<(String, String)>,
     states: BTreeSet<ExchangeState>,
 }
 
@@ -106,16 +106,17 @@ impl ExchangeSim {
         self.team.world.set_cut_off(ASKER, is_cut_off);
         self.team.advance(5_000);
 
-        for count in 0..=self.dice.below(3) {
+        let person_percent = if self.dice.chance(30) { 80 } else { 10 };
+        for _ in 0..=self.dice.below(3) {
             let key = if self.dice.chance(70) { MAILBOX_KEY } else { AGENT_KEY };
-            let agent = if count == 0 && self.dice.chance(20) { "cli" } else { "shop" };
+            let agent = if self.dice.chance(person_percent) { "cli" } else { "shop" };
             let mut params = json!({"key": key, "to": format!("{}/{agent}", self.team.persons[OWNER]), "parts": [{"text": "Which port?"}]});
             if agent == "shop" && self.dice.chance(40) {
                 params["kind"] = "task".into();
             } else {
                 params["metadata"] = json!({REPLY_EXTENSION: {"required": false}});
-                if let Some(answer) =
-                    self.last_answer.take_if(|_| (key, agent) == (MAILBOX_KEY, "shop"))
+                if let Some((_, answer)) =
+                    self.last_answer.take_if(|(from, _)| key == MAILBOX_KEY && from == agent)
                 {
                     params["replyTo"] = answer.into();
                 }
@@ -221,9 +222,8 @@ impl ExchangeSim {
                     ),
                 };
                 self.open.remove(&shared_id(exchange));
-                if exchange.peer.agent.as_ref().is_some_and(|agent| agent.as_str() == "shop") {
-                    self.last_answer = exchange.answer.map(|id| id.to_string());
-                }
+                let answer = exchange.peer.agent.as_ref().zip(exchange.answer);
+                self.last_answer = answer.map(|(agent, id)| (agent.to_string(), id.to_string()));
             }
             Some(ExchangeStep::Reconnect) => {
                 self.team.world.set_cut_off(device, false);

@@ -62,11 +62,12 @@ impl DeviceOverview {
 
         let mut exchanges =
             self.attention.exchanges.clone().unwrap_or_else(|| self.exchanges_of_older_daemon());
-        // One reply answers all of an agent's questions, so only the newest is listed.
+        // One reply answers all the questions of the person's own agent, so only the newest is listed.
         let mut askers = BTreeSet::new();
         exchanges.reverse();
         exchanges.retain(|exchange| {
             (exchange.direction, exchange.state) != (Direction::In, ExchangeState::WithPerson)
+                || !self.is_me(&exchange.peer.person)
                 || askers.insert((exchange.session.clone(), exchange.peer.address.clone()))
         });
         requests

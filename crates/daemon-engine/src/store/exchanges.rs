@@ -42,12 +42,14 @@ pub(crate) enum OpenRequestFilter {
     NewFor(SessionId),
 }
 
-/// Selects the questions without a reply. For a person, any later message to the asker counts as one.
+/// Selects the questions without a reply. A person also answers their own agent with any later message,
+/// and a colleague's agent with one that is neither a question nor a reply to something else.
 pub(super) const UNANSWERED: &str = "require_reply IS NOT NULL AND task_id IS NULL AND NOT reported
     AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
     AND NOT (session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
       AND EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
-        AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at))";
+        AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at
+        AND (inbox.consent IS 'self' OR inbox.from_agent <> 'cli' AND sent.reply_to IS NULL AND NOT asks)))";
 
 /// Lists the open requests, oldest first: other people's unseen ones, the unanswered questions, and each open task's latest message.
 pub(crate) fn open_requests(
@@ -137,10 +139,14 @@ pub(crate) fn latest_reply(
     view.row(&sql, params![sent.id.as_str(), sent.to_device.as_str()], inbox::read)
 }
 
-/// Whether a message's recipient has written anything to its session since.
-pub(crate) fn has_written_since(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool, StoreError> {
+/// Whether a person has answered a message without naming it, by the rule of [`UNANSWERED`].
+pub(crate) fn is_answered_implicitly(
+    view: &StoreReader<'_>,
+    sent: &Ulid,
+) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent JOIN inbox USING (session_id) WHERE sent.id = ?1
-        AND from_person || '/' || from_agent = to_person || '/' || to_agent AND arrived_at >= sent.ts";
+        AND from_person || '/' || from_agent = to_person || '/' || to_agent AND arrived_at >= sent.ts
+        AND (consent IS 'self' OR inbox.session_name <> 'cli' AND inbox.reply_to IS NULL AND require_reply IS NULL)";
     Ok(view.row(sql, params![sent.as_str()], |_| Ok(()))?.is_some())
 }
 

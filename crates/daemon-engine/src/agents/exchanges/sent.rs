@@ -219,7 +219,7 @@ fn on_its_way(
         }
         Stage::Held if !sent::was_approved(view, &message.id)? => ExchangeProgress::Unapproved,
         _ if agent == AgentCondition::Person
-            && exchanges::has_written_since(view, &message.id)? =>
+            && exchanges::is_answered_implicitly(view, &message.id)? =>
         {
             return Ok(None);
         }

@@ -24,6 +24,7 @@ use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
 use crate::permission;
+use crate::team_repair::describe_silent_host;
 use crate::wording::{self, count_with_noun};
 
 pub const INVALID: &str = "the daemon would not accept this request";
@@ -226,7 +227,7 @@ pub async fn send(
         &MessageDestination::Answer(id) => {
             let text = check_limit(Str::new(text), "an answer has 1 to 32,000 characters")?;
             let queued = client.call::<call::RequestReply>(&ReplyToRequest::new(id, text)).await?;
-            Ok(describe_queued_answer(client, &queued).await.to_owned())
+            Ok(describe_queued_answer(client, &queued).await)
         }
         MessageDestination::Task(address) => {
             let send =
@@ -255,17 +256,21 @@ pub async fn send(
 }
 
 /// Says whether an answer is on its way.
-pub async fn describe_queued_answer(client: &Client, queued: &QueuedAnswer) -> &'static str {
+pub async fn describe_queued_answer(client: &Client, queued: &QueuedAnswer) -> String {
     if queued.judged {
-        "Your judge reads the answer before it is sent. If it objects, `messaging status` says so."
-    } else if client
-        .call::<call::DaemonStatus>(&Nothing {})
-        .await
-        .is_ok_and(|status| status.is_offline())
+        return "Your judge reads the answer before it is sent. If it objects, `messaging status` says so."
+            .to_owned();
+    }
+
+    let status = client.call::<call::DaemonStatus>(&Nothing {}).await;
+    match status
+        .ok()
+        .filter(|status| status.is_offline())
+        .map(|status| describe_silent_host(&status))
     {
-        "This device is offline. Your answer is sent when it reconnects."
-    } else {
-        "Your answer is on its way."
+        Some(Some(cause)) => format!("Your answer waits: {cause}. It is sent when that is back."),
+        Some(None) => "This device is offline. Your answer is sent when it reconnects.".to_owned(),
+        None => "Your answer is on its way.".to_owned(),
     }
 }
 

@@ -100,6 +100,14 @@ impl TranscriptCatalog {
 }
 
 impl SavedConversation {
+    /// Lists the providers that its transcripts name. Only Codex records them.
+    pub fn providers(&self) -> impl Iterator<Item = &str> {
+        self.files
+            .iter()
+            .filter(|file| !file.is_subagent)
+            .filter_map(|file| file.provider.as_deref())
+    }
+
     pub(crate) fn started_at(&self) -> Ms {
         self.files.iter().map(|file| file.started_at).min().unwrap_or(Ms(0))
     }

@@ -11,6 +11,7 @@
 
 #![forbid(unsafe_code)]
 
+mod author;
 mod catalog;
 mod change;
 mod checkouts;
@@ -24,6 +25,7 @@ mod error;
 mod evidence;
 mod history;
 mod place;
+mod question;
 mod records;
 mod reference;
 mod search;
@@ -32,6 +34,7 @@ mod story;
 mod tests;
 mod words;
 
+pub use author::CommitAuthor;
 pub use catalog::{SavedConversation, SettingsFolder, TranscriptCatalog};
 pub use change::{ChangedLine, ChangedLines, CodeChange};
 pub use commit::CommitSummary;
@@ -42,6 +45,7 @@ pub use error::PlaceError;
 pub use evidence::MatchBasis;
 pub use history::{HistoryLimit, PlaceHistory};
 pub use place::{CodePlace, FilePlace};
+pub use question::{CodeQuestion, QuestionSubject};
 pub use reference::{CodeReference, LineRange};
 pub use story::{ChangeStory, FoundConversation, MissingCause, StoryQuery};
 pub use words::SearchWords;

@@ -82,6 +82,20 @@ pub enum MissingCause {
 }
 
 impl ChangeStory {
+    /// Describes a change whose conversations are on somebody else's computer.
+    #[must_use]
+    pub fn unsearched(repository: Repository, change: CodeChange) -> Self {
+        Self {
+            repository,
+            change: Some(change),
+            conversations: Vec::new(),
+            words: PassageWords::default(),
+            conversation_count: 0,
+            unreadable: BTreeSet::new(),
+            oldest: None,
+        }
+    }
+
     /// Searches the saved conversations.
     #[must_use]
     pub fn find(catalog: &TranscriptCatalog, repository: &Repository, query: StoryQuery) -> Self {

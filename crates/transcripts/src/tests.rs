@@ -1,11 +1,13 @@
 //! Builds transcripts for the tests. The lab has those of the real harnesses.
 
+mod authors;
 mod computer;
 mod edit_tools;
 mod generated;
 mod history;
 mod passages;
 mod places;
+mod questions;
 mod reading;
 mod searching;
 

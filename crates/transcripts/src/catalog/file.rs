@@ -38,6 +38,7 @@ pub(crate) struct TranscriptFile {
     pub(crate) copied: CopiedHistory,
     /// Where Codex keeps the turns before this file's, after a fork or a rewind.
     pub(crate) base: Option<HistoryBase>,
+    pub(crate) provider: Option<String>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -63,6 +64,7 @@ struct TranscriptHeader {
     subagent_history_start_ordinal: Option<u64>,
     history_base: Option<HistoryBase>,
     source: Value,
+    model_provider: Option<String>,
 }
 
 /// Fails once a decoder has produced too much.
@@ -124,6 +126,7 @@ impl TranscriptFile {
             started_at,
             copied,
             base: header.history_base,
+            provider: header.model_provider,
         })
     }
 

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
+use messaging_worktree::repository::Repository;
 use serde_json::{Value, json};
 
 use super::{claude, codex, to_lines};
@@ -125,6 +126,10 @@ impl ComputerFixture {
         fs::create_dir_all(self.home.join(place)).unwrap();
         fs::write(&path, to_lines(&records)).unwrap();
         path
+    }
+
+    pub(super) fn repository(&self) -> Repository {
+        Repository::containing(&self.shop).unwrap()
     }
 
     pub(super) fn history(&self, place: &str) -> Result<PlaceHistory, PlaceError> {

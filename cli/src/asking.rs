@@ -55,6 +55,8 @@ pub(crate) struct AskWaitRules {
     awaits_approval: bool,
     ends_when_stalled: bool,
     ends_when_asked: bool,
+    /// Whether a question that is still open counts as success.
+    only_sends: bool,
 }
 
 impl AskWaitRules {
@@ -70,7 +72,13 @@ impl AskWaitRules {
             awaits_approval: is_person && wait.is_none(),
             ends_when_stalled: is_attended && wait.is_none(),
             ends_when_asked: is_attended,
+            only_sends: false,
         }
+    }
+
+    /// Returns the rules of `--no-wait`.
+    pub(crate) fn without_wait(context: &CliContext) -> Self {
+        Self { only_sends: true, ..Self::of(context, Some(Duration::ZERO)) }
     }
 
     /// Whether the wait has no deadline.
@@ -130,6 +138,9 @@ pub(crate) async fn wait_and_report<'a>(
         .await?;
 
     let key = if rules.is_open_ended() { None } else { key };
+    if rules.only_sends && matches!(status.outcome, Outcome::Pending | Outcome::Held) {
+        return report::build_sent_report(context, &posted, key, status).await;
+    }
     report::build_outcome_report(context, &posted, key, status).await
 }
 
@@ -188,6 +199,10 @@ async fn await_answer<'a>(
             || (is_stalled && has_lasted)
             || is_time_up
         {
+            // A device that is online needs a moment to confirm.
+            if started.elapsed() < latest.grace() {
+                status.is_too_early = latest.obstacle == Some(AnswerObstacle::Unconfirmed);
+            }
             return Ok(status);
         }
 
@@ -247,6 +262,8 @@ struct AskPollStatus {
     share: Option<SessionAddress>,
     /// A question from the recipient, which may be waiting too.
     crossing_question: Option<Ulid>,
+    /// Whether the wait was too short for the obstacle to mean anything.
+    is_too_early: bool,
 }
 
 async fn poll_status(
@@ -303,6 +320,7 @@ async fn poll_status(
         silent_host: None,
         share: None,
         crossing_question: None,
+        is_too_early: false,
     };
     if !matches!(outcome, Outcome::Pending | Outcome::Held) {
         return Ok(status);
@@ -403,6 +421,7 @@ mod tests {
                 awaits_approval,
                 ends_when_stalled: false,
                 ends_when_asked: false,
+                only_sends: false,
             };
             rules.extend_for(outcome);
             rules.until

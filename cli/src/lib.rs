@@ -56,6 +56,7 @@ mod home;
 mod input;
 mod item;
 mod last_chat;
+mod last_read;
 mod mailbox;
 #[cfg(test)]
 #[cfg(unix)]

@@ -8,6 +8,7 @@ mod json;
 mod key_value;
 pub(crate) mod message;
 pub(crate) mod path;
+pub(crate) mod question;
 mod table;
 pub(crate) mod task;
 mod time;

@@ -25,6 +25,24 @@ const STAYS_OPEN: &str =
 
 const CONTINUES: &str = "Next: `messaging reply TEXT` continues the conversation.";
 
+/// Reports an open question whose answer nobody waits for.
+pub(super) async fn build_sent_report(
+    context: &CliContext,
+    posted: &SubmittedMessage<'_>,
+    key: Option<&str>,
+    look: AskPollStatus,
+) -> Result<CliOutput, CliError> {
+    let obstacle = if look.is_too_early { None } else { look.progress.obstacle };
+    let text =
+        match obstacle.map(|obstacle| obstacle.describe(look.stage, look.silent_host.as_deref())) {
+            Some(cause) => format!("The question waits: {cause}.\n"),
+            None => "The question is on its way.\n".to_owned(),
+        };
+    let report = build_outcome_report(context, posted, key, look).await?;
+    Ok(CliOutput::new(report.json, text)
+        .with_note("Next: its answer will appear in `messaging status`."))
+}
+
 /// Builds the report of the outcome, as JSON and as text.
 pub(super) async fn build_outcome_report(
     context: &CliContext,
@@ -58,8 +76,10 @@ pub(super) async fn build_outcome_report(
     let mut reason_suffix = String::new();
     if let Some(obstacle) = look.progress.obstacle {
         set_field("obstacle", json!(obstacle.as_str()));
-        reason_suffix +=
-            &format!("; {}", obstacle.describe(look.stage, look.silent_host.as_deref()));
+        if !look.is_too_early {
+            reason_suffix +=
+                &format!("; {}", obstacle.describe(look.stage, look.silent_host.as_deref()));
+        }
     }
     if let Some(id) = look.crossing_question {
         set_field("question", json!(id));
@@ -83,6 +103,7 @@ pub(super) async fn build_outcome_report(
                 set_field("answer", jcs::to_value(&answer).unwrap_or_default());
                 match &answer {
                     Some(ItemRead::Received { item, message }) => {
+                        crate::last_read::record(context, item.id);
                         if message.is_automatic() {
                             set_field("automatic", json!(true));
                             // An automatic reply has the notice as its first part. The agent's own

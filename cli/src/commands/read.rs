@@ -12,27 +12,31 @@ use messaging_core::limits::TTL_MS;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
 use messaging_ipc::params::conv::OneLine;
-use messaging_ipc::params::inbox::{GetItem, ReadItem};
+use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
 use messaging_ipc::results::inbox::ItemRead;
-use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{A2aObject, InboxItem, StageAt};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
-use crate::render::message::{attachments_section, render_body, render_received};
+use crate::render::message::{attachments_section, render_answer, render_body, render_received};
+use crate::render::question::render_question;
 use crate::render::{CliOutput, KeyValueList, format_past_time, task, wrap_with_prefix};
 use crate::untrusted::author;
-use crate::{complete, last_chat};
+use crate::{complete, last_chat, last_read};
 
 /// Read a message, or show the delivery status of one that you sent
+///
+/// In a terminal you can leave out the id, and get the oldest unread message. An answer is shown with its question.
 ///
 /// The first read sends a read receipt, unless you pass --peek. Terminal control characters are shown as [U+XXXX];
 /// --raw and --save give the exact bytes.
 ///
 /// Examples:
+///   messaging read
 ///   messaging read last
 ///   messaging read 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --peek --raw
 ///   messaging read 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D --save attachments
@@ -44,7 +48,7 @@ pub(crate) struct ReadArgs {
     /// Id of a message, chat message or task (from `messaging inbox`, or `envelopeId` of `messaging send --json`), its last four or more
     /// characters, or `last` for the newest message
     #[arg(value_name = "ID")]
-    id: MailboxItemRef,
+    id: Option<MailboxItemRef>,
     /// Print the whole A2A message as JSON
     #[arg(long)]
     raw: bool,
@@ -59,23 +63,75 @@ pub(crate) struct ReadArgs {
     mailbox: SessionName,
 }
 
+/// Received mail, with the text of the question that it answers.
+struct ShownMail<'a> {
+    item: &'a InboxItem,
+    message: &'a A2aObject,
+    question: Option<String>,
+}
+
 impl ReadArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        if self.id.is_none() && !context.prints_for_person() {
+            return Err(CliError::usage(
+                "a script must say which message to read",
+                "add an id from `messaging inbox`, or `last`.",
+            ));
+        }
         let link = context.connect().await?;
         let mailbox_key = CliMailbox::of(context, Some(&self.mailbox))?.open(&link).await?;
-        let id = match self.id.message(&link, &mailbox_key, true).await {
-            Err(fault) if fault.code == Code::NotFound && self.id.0 != Reference::Last => {
-                self.id.chat_message(&link).await?
+        let Some(typed) = &self.id else {
+            return self.read_oldest_unread(context, &link, mailbox_key).await;
+        };
+
+        let id = match typed.message(&link, &mailbox_key, true).await {
+            Err(fault) if fault.code == Code::NotFound && typed.0 != Reference::Last => {
+                typed.chat_message(&link).await?
             }
             found => found?,
         };
+        self.read(context, &link, mailbox_key, id).await
+    }
 
+    async fn read_oldest_unread(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+        key: SessionKey,
+    ) -> Result<CliOutput, CliError> {
+        let params = ListItems {
+            key: key.clone(),
+            unread_only: true,
+            limit: Count::clamped(u64::MAX),
+            before: None,
+        };
+        let mut unread = link.call::<call::InboxList>(&params).await?.items;
+        let oldest = unread.pop().ok_or_else(|| {
+            CliError::new(Code::NotFound, "there is no unread message")
+                .with_remedy("`messaging inbox` lists those that you have read.")
+        })?;
+
+        let output = self.read(context, link, key, oldest.id).await?;
+        Ok(match unread.len() {
+            count if count == 0 || self.peek => output,
+            count => output
+                .with_note(format!("Next: `messaging read` shows the next one ({count} unread).")),
+        })
+    }
+
+    async fn read(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+        mailbox_key: SessionKey,
+        id: Ulid,
+    ) -> Result<CliOutput, CliError> {
         if self.peek || self.save.is_some() {
             // A message is marked read only after its parts are safe on disk.
             let get_params = GetItem { key: mailbox_key.clone(), id, message: true };
             let entry = match link.call::<call::InboxGet>(&get_params).await {
                 Err(fault) if fault.code == Code::NotFound => {
-                    return self.show_task_or_chat(context, &link, mailbox_key, id, fault).await;
+                    return self.show_task_or_chat(context, link, mailbox_key, id, fault).await;
                 }
                 entry => entry?,
             };
@@ -84,20 +140,22 @@ impl ReadArgs {
             let has_expired = context.screen.now.since(entry.item.sent_at) >= TTL_MS;
             let saved_files =
                 self.save(context, &message, author(&entry.item.from), has_expired).await?;
+            let question = fetch_question(context, link, &mailbox_key, &entry.item).await;
+            let shown = ShownMail { item: &entry.item, message: &message, question };
             if self.peek {
                 let report = CliOutput::of(&entry, "");
-                return Ok(self.show(context, &names, report, &entry.item, &message, saved_files));
+                return Ok(self.show(context, &names, report, &shown, &saved_files));
             }
             let read_result =
                 link.call::<call::ItemRead>(&ReadItem { key: mailbox_key, id }).await?;
             let report = CliOutput::of(&read_result, "");
-            return Ok(self.show(context, &names, report, &entry.item, &message, saved_files));
+            return Ok(self.show(context, &names, report, &shown, &saved_files));
         }
 
         let read =
             match link.call::<call::ItemRead>(&ReadItem { key: mailbox_key.clone(), id }).await {
                 Err(fault) if fault.code == Code::NotFound => {
-                    return self.show_task_or_chat(context, &link, mailbox_key, id, fault).await;
+                    return self.show_task_or_chat(context, link, mailbox_key, id, fault).await;
                 }
                 read => read?,
             };
@@ -105,7 +163,8 @@ impl ReadArgs {
         let names = link.fetch_display_names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
-                Ok(self.show(context, &names, report, item, message, String::new()))
+                let question = fetch_question(context, link, &mailbox_key, item).await;
+                Ok(self.show(context, &names, report, &ShownMail { item, message, question }, ""))
             }
             ItemRead::Sent { message: Some(message), .. } if self.raw => {
                 let message_json = message.clone().into_value();
@@ -118,7 +177,7 @@ impl ReadArgs {
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = render_sent(context, &names.with_person_name(to), history);
                 if let Some(waiting) = waiting {
-                    let delay_cause = crate::waiting::fetch_delay_cause(&link, id).await;
+                    let delay_cause = crate::waiting::fetch_delay_cause(link, id).await;
                     text +=
                         &(crate::waiting::describe_delay(&context.screen, waiting, delay_cause)
                             + "\n");
@@ -198,17 +257,51 @@ impl ReadArgs {
         context: &CliContext,
         names: &DisplayNames,
         report: CliOutput,
-        item: &InboxItem,
-        message: &A2aObject,
-        saved: String,
+        &ShownMail { item, message, ref question }: &ShownMail<'_>,
+        saved: &str,
     ) -> CliOutput {
         last_chat::record_mail(context, item.id);
+        last_read::record(context, item.id);
         if self.raw {
             let message_json = message.clone().into_value();
             let text = context.format_json(&message_json, context.screen.tty) + "\n";
             return CliOutput { json: message_json, text, ..report };
         }
-        CliOutput { text: render_received(context, names, item, message) + &saved, ..report }
+
+        let screen = &context.screen;
+        let is_plain = item.attachments == 0 && item.flags.is_empty();
+        let text = match question.as_ref().map(|text| render_question(screen, "You asked", text)) {
+            Some(question) if is_plain && (message.is_persons_answer() || message.is_denial()) => {
+                question + &render_answer(screen, names, item, message)
+            }
+            Some(question) => question + "\n" + &render_received(context, names, item, message),
+            None => render_received(context, names, item, message),
+        };
+        CliOutput { text: text + saved, ..report }
+    }
+}
+
+/// Returns the text that a message answers, if a person reads it.
+async fn fetch_question(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    key: &SessionKey,
+    item: &InboxItem,
+) -> Option<String> {
+    if !context.prints_for_person() {
+        return None;
+    }
+
+    let id = item.reply_to?;
+    // Reading received mail would send a receipt, and the sender chooses `replyTo`.
+    let received = GetItem { key: key.clone(), id, message: false };
+    link.call::<call::InboxGet>(&received).await.err()?;
+    match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await.ok()? {
+        // Somebody else's message must not pass for the answer to this question.
+        ItemRead::Sent { to, message, .. } if to.starts_with(&format!("{}/", item.from.person)) => {
+            Some(message?.text())
+        }
+        _ => None,
     }
 }
 

@@ -9,7 +9,7 @@ use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::{GetItem, ListItems};
 use messaging_ipc::scalars::{Count, SessionKey};
-use messaging_ipc::shapes::InboxStage;
+use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::program::quoted;
 
 use crate::address::CliRecipient;
@@ -18,19 +18,23 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::item::MailboxItemRef;
-use crate::mailbox::CliMailbox;
+use crate::last_read::LastRead;
+use crate::mailbox::{self, CliMailbox};
 use crate::render::CliOutput;
 use crate::sending::outcome::{is_model, is_share};
 use crate::sending::reply::reply_by_id;
 use crate::sending::{MailOrTask, MessageArgs, SubmittedMessage};
 use crate::{complete, last_chat, prompt};
 
-/// Reply to the newest message that you have read
+/// How many messages the person can choose from.
+const MAX_CHOICES: usize = 15;
+
+/// Reply to the message that you have just read
 ///
 /// When you type a reply to an agent's answer, it is a follow-up question, and the command waits for the answer like
-/// `messaging ask`. In a script it only sends.
+/// `messaging ask`. In a script it only sends, and to the newest message that has been read.
 ///
-/// A message that you have not opened with `messaging read` is never chosen, so mail that arrives while you type does not
+/// A message that you have not read is never chosen, so mail that arrives while you type does not
 /// get the reply. To answer another message, put its id before the text. It never writes to a chat, so in a terminal it asks
 /// first if you have looked at a chat since, or if a newer answer is unread.
 ///
@@ -48,7 +52,7 @@ pub(crate) struct ReplyArgs {
     /// The text, if the first argument is an id
     #[arg(hide = true)]
     text_after_id: Option<String>,
-    /// Send the reply without waiting for an answer
+    /// Send the reply without waiting for an answer; a colleague gets it as a question if it has a question mark
     #[arg(long)]
     no_wait: bool,
     /// Attach a file (up to 8)
@@ -89,21 +93,31 @@ impl ReplyArgs {
             before: None,
         };
         let items = link.call::<call::InboxList>(&list_params).await?.items;
-        let newest_read_item =
-            items.iter().find(|item| item.stage == InboxStage::Read).ok_or_else(|| {
-                CliError::new(Code::NotFound, "you have not read any of the recent messages")
-                    .with_remedy("run `messaging read last`, then reply.")
-            })?;
+        let is_typed = context.is_typed_command() && prompt::can_ask();
+        let last_read = if is_typed { LastRead::load(context) } else { None };
+        let target = match find_targets(&items, last_read.as_ref())[..] {
+            [] => {
+                return Err(CliError::new(
+                    Code::NotFound,
+                    "you have not read any of the recent messages",
+                )
+                .with_remedy("run `messaging read last`, then reply."));
+            }
+            [only] => Some(only),
+            [newest, ..] if !is_typed => Some(newest),
+            ref several => choose(&link, several).await?,
+        };
+        let Some(target) = target else { return Ok(CliOutput::declined()) };
 
         if context.screen.tty
             && prompt::can_ask()
-            && let Some(room) = last_chat::chat_shown_after_mail(context, newest_read_item)
+            && let Some(room) = last_chat::chat_shown_after_mail(context, target)
         {
-            let names = link.fetch_display_names(&(newest_read_item, &room)).await;
+            let names = link.fetch_display_names(&(target, &room)).await;
             let chat_name = names.format_room(&room);
             let question = format!(
                 "This replies to {}, not to the chat with {chat_name} that you saw last.",
-                names.format_peer(&newest_read_item.from)
+                names.format_peer(&target.from)
             );
             if !context.confirm(&question).await? {
                 let next_step_hint = format!(
@@ -115,15 +129,19 @@ impl ReplyArgs {
         }
 
         // `status` shows a short answer whole, so the person may know one that they never opened.
-        let mut newer_items = items.iter().take_while(|item| item.stage != InboxStage::Read);
+        // One that was already there when they chose what to read is no surprise.
+        let mut newer_items = items
+            .iter()
+            .take_while(|item| item.stage != InboxStage::Read)
+            .filter(|item| last_read.as_ref().is_none_or(|last| item.at > last.shown_at));
         if rules.is_open_ended()
             && prompt::can_ask()
             && let Some(unread) = newer_items.find(|item| item.reply_to.is_some())
         {
-            let names = link.fetch_display_names(&(newest_read_item, unread)).await;
+            let names = link.fetch_display_names(&(target, unread)).await;
             let question = format!(
                 "This replies to an older message from {}, not to the new answer from {}.",
-                names.format_peer(&newest_read_item.from),
+                names.format_peer(&target.from),
                 names.format_peer(&unread.from)
             );
             if !context.confirm(&question).await? {
@@ -132,32 +150,71 @@ impl ReplyArgs {
             }
         }
 
-        let message = MessageArgs::reply(newest_read_item, self.text, self.file, self.mailbox);
+        let has_question_mark =
+            self.text.as_ref().is_some_and(|text| text.contains(['?', '？', '؟']));
+        let message = MessageArgs::reply(target, self.text, self.file, self.mailbox);
 
-        let is_answer = newest_read_item.reply_to.is_some() && newest_read_item.task_id.is_none();
+        let is_answer = target.reply_to.is_some() && target.task_id.is_none();
         if is_answer
             && rules.is_open_ended()
-            && !self.no_wait
-            && let Some(address) = &newest_read_item.from.address
-            && (is_model(&link, address.as_str()).await
-                || is_colleagues_answer(&link, list_params.key, newest_read_item.id).await)
+            && let Some(address) = &target.from.address
+            && ((!self.no_wait && is_model(&link, address.as_str()).await)
+                || ((!self.no_wait || has_question_mark)
+                    && is_colleagues_answer(&link, list_params.key, target.id).await))
         {
             let recipient = CliRecipient::parse_agent(context, address.as_str()).await?;
             let posted = message
                 .into_question()
                 .submit_to_agent(context, recipient, MailOrTask::Mail, true)
                 .await?;
+            let rules = if self.no_wait { AskWaitRules::without_wait(context) } else { rules };
             return await_follow_up(context, &mailbox, posted, rules).await;
         }
 
         let output = message.send(context, MailOrTask::Mail).await?;
-        Ok(match &newest_read_item.from.address {
+        Ok(match &target.from.address {
             Some(address) if output.note.is_none() && is_share(&link, address.as_str()).await => {
                 output.with_note("Next: the answer comes to `messaging inbox`.")
             }
             _ => output,
         })
     }
+}
+
+/// Lists the messages that the person may mean, newest first.
+fn find_targets<'a>(items: &'a [InboxItem], last_read: Option<&LastRead>) -> Vec<&'a InboxItem> {
+    let read = || items.iter().filter(|item| item.stage == InboxStage::Read);
+    if let Some(last) = last_read {
+        // `ui`, the phone and `answer` also mark mail as read.
+        let read_since = read().find(|item| item.at > last.shown_at);
+        match (items.iter().find(|item| item.id == last.id), read_since) {
+            (Some(shown), None) => return vec![shown],
+            (Some(shown), Some(later)) if later.require_reply.is_some() => {
+                return vec![later, shown];
+            }
+            (None, None) => return read().take(MAX_CHOICES).collect(),
+            _ => {}
+        }
+    }
+
+    let is_persons_reply = |item: &&InboxItem| {
+        item.reply_to.is_some()
+            && item.from.agent.as_ref().is_some_and(|agent| agent.as_str() == mailbox::DEFAULT)
+    };
+    let count = read().take_while(is_persons_reply).count();
+    read().take(count.clamp(1, MAX_CHOICES)).collect()
+}
+
+async fn choose<'a>(
+    link: &DaemonLink<'_>,
+    items: &[&'a InboxItem],
+) -> Result<Option<&'a InboxItem>, CliError> {
+    let names = link.fetch_display_names(&items).await;
+    let describe = |item: &&InboxItem| {
+        format!("{}: {}", names.format_peer(&item.from), item.preview.one_line(200))
+    };
+    let options: Vec<_> = items.iter().map(describe).collect();
+    Ok(prompt::pick("Which message do you reply to?", &options).await?.map(|index| items[index]))
 }
 
 async fn is_colleagues_answer(link: &DaemonLink<'_>, key: SessionKey, id: Ulid) -> bool {

@@ -53,7 +53,7 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
 
         // These describe processes, folders and unfinished commands that a restore does not bring back.
         ["harness" | "run" | "logs" | "joining" | "joined" | "login", ..]
-        | ["folders.json" | crate::last_chat::FILE]
+        | ["folders.json" | crate::last_chat::FILE | crate::last_read::FILE]
         | ["tau", "status.json"] => BackupRule::Never,
         // A repair left it.
         [_] if name.starts_with("messaging.db.") => BackupRule::Never,

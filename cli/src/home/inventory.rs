@@ -150,6 +150,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         ["network.json"] => has_members(path, &["variables"]),
         [RendezvousToken::FILE] => has_members(path, &["tokens"]),
         ["offers.json"] => has_members(path, &["offers"]),
+        [crate::last_read::FILE] => has_members(path, &["id", "shownAt"]),
         [crate::authors::FILE] => has_members(path, &["authors"]),
         ["shares.json"] => has_members(path, &["shares"]),
         ["drafts.json"] => {

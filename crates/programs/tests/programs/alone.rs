@@ -57,7 +57,7 @@ fn usage_errors_are_status_2_in_both_forms() {
         ("send bob/* hello", "invalid address \"bob/*\""),
         ("send bob hello --wait", "--wait needs an agent"),
         ("send bob/api -f /nonexistent/file", "cannot read /nonexistent/file"),
-        ("read nonsense", "invalid value for <ID>"),
+        ("read nonsense", "invalid value for [ID]"),
         ("api x [1]", "not a JSON object"),
         ("team role bob admin", "invalid value for <DEVICE>"),
         ("status --home x --run y", "cannot be used with"),

@@ -1,155 +1,231 @@
-//! `authors.json` in the home: who each author of a commit is. An author can be forged, so this grants nothing.
+//! Finds the person in messaging who made a commit. An author can be forged, so this grants nothing.
 //! Spec: §11 "Answers"
 
-use std::collections::BTreeMap;
+mod file;
+mod identity;
 
+use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
-use messaging_core::peer_text::one_line;
-use messaging_ipc::scalars::Target;
-use messaging_transcripts::CommitSummary;
+use messaging_core::peer_text::{PeerText, one_line};
+use messaging_ipc::current::call;
+use messaging_ipc::params::people::{OnePerson, PeopleQuery};
+use messaging_ipc::scalars::{Count, Str};
+use messaging_ipc::shapes::{Person, Relation};
+use messaging_transcripts::{CommitAuthor, CommitSummary};
 use messaging_worker::home_file;
 use messaging_worktree::repository::Repository;
-use serde::{Deserialize, Serialize};
 
+pub(crate) use self::file::FILE;
+use self::file::{AuthorsFile, NamedPerson};
+pub(crate) use self::identity::GitIdentity;
 use crate::address::person::find_person;
-use crate::address::{CliRecipient, own_person};
+use crate::address::{CliRecipient, own_person, search};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::prompt;
+use crate::render::safe_line;
 
-pub(crate) const FILE: &str = "authors.json";
-
-#[derive(Default, Serialize, Deserialize)]
-struct AuthorsFile {
-    /// The persons by email address, in lowercase.
-    authors: BTreeMap<String, PersonId>,
+/// The author of a commit that git does not count as the person's own.
+pub(crate) struct OtherAuthor<'a> {
+    commit: &'a CommitSummary,
+    /// `None` for a bot's commit without a single human co-author. Nobody is remembered for that.
+    human: Option<CommitAuthor>,
 }
 
-/// The person's name and address in git, as they have set them and after `.mailmap`.
-#[derive(Debug, Default)]
-pub(crate) struct GitIdentity {
-    names: Vec<String>,
-    emails: Vec<String>,
-}
-
-impl GitIdentity {
-    pub(crate) fn of(repository: &Repository) -> Self {
-        let setting = |key| repository.run(&["config", key]).unwrap_or_default();
-        let name = setting("user.name");
-        let email = setting("user.email");
-        let mapped = repository.run(&["check-mailmap", "--", &format!("{name} <{email}>")]);
-        let mapped = mapped.unwrap_or_default();
-        let (mapped_name, mapped_email) =
-            mapped.trim_end_matches('>').split_once('<').unwrap_or_default();
-        Self {
-            names: vec![name, mapped_name.trim().to_owned()],
-            emails: vec![email, mapped_email.to_owned()],
-        }
+impl<'a> OtherAuthor<'a> {
+    pub(crate) fn of(repository: &Repository, commit: &'a CommitSummary) -> Option<Self> {
+        let identity = GitIdentity::of(repository);
+        let human = commit.human_author(repository);
+        let is_own = identity.is_author_of(commit)
+            || human.as_ref().is_some_and(|human| identity.matches(&human.name, &human.email));
+        (!is_own).then_some(Self { commit, human })
     }
 
-    /// Returns "you", or else `name`. Somebody who calls themselves that gets their address instead.
-    pub(crate) fn label_author(&self, commit: &CommitSummary, name: &str) -> String {
-        if self.is_author_of(commit) {
-            "you".to_owned()
-        } else if name.trim().eq_ignore_ascii_case("you") {
-            format!("<{}>", one_line(&commit.email, 28))
-        } else {
-            one_line(name, 28)
-        }
+    /// Says that a co-author stands in for a bot, if one does.
+    pub(crate) fn describe_stand_in(&self) -> Option<String> {
+        let human = self.human.as_ref().filter(|human| human.name != self.commit.author)?;
+        Some(format!(
+            "A bot made that commit, with {} as its co-author.",
+            one_line(&human.name, 60)
+        ))
     }
 
-    /// The name is enough, because a forge may squash a change under another of the person's addresses.
-    pub(crate) fn is_author_of(&self, commit: &CommitSummary) -> bool {
-        let has = |own: &[String], value: &str| {
-            !value.is_empty() && own.iter().any(|own| own.eq_ignore_ascii_case(value))
+    /// Connects to the daemon, and returns who this device's person is.
+    pub(crate) async fn connect<'c>(
+        &self,
+        context: &'c CliContext,
+    ) -> Result<(DaemonLink<'c>, PersonId), CliError> {
+        let has_home = context.home()?.exists();
+        let explain = |fault: CliError| {
+            let is_new =
+                !has_home || fault.code == Code::NoIdentity && fault.message.contains("not set up");
+            let (cause, remedy) = if is_new {
+                ("you have no team yet", "run `messaging invite NAME`.")
+            } else {
+                (&*fault.message, &*fault.remedy)
+            };
+            let message = format!("cannot ask {}: {cause}", self.describe()).into();
+            let remedy = format!("{remedy} If that is you, add `--to me`.").into();
+            CliError { message, remedy, ..fault }
         };
-        has(&self.emails, &commit.email)
-            || has(&self.emails, &commit.recorded_email)
-            || has(&self.names, &commit.author)
-    }
-}
-
-/// Returns the colleague who made a commit, or `None` for the person. It asks once about an unknown author. `typed` overrides all that.
-pub(crate) async fn find_colleague(
-    context: &CliContext,
-    repository: &Repository,
-    commit: &CommitSummary,
-    typed: Option<CliRecipient>,
-) -> Result<Option<PersonId>, CliError> {
-    let is_own = || GitIdentity::of(repository).is_author_of(commit);
-    if typed.as_ref().map_or_else(is_own, |typed| *typed == CliRecipient::Me) {
-        return Ok(None);
+        let link = context.connect().await.map_err(explain)?;
+        let own = own_person(&link).await.map_err(explain)?;
+        Ok((link, own))
     }
 
-    let author = one_line(&format!("{} <{}>", commit.author, commit.email), 120);
-    let no_team = |fault: CliError| CliError {
-        message: format!("cannot ask {author}: {}", fault.message).into(),
-        remedy: format!("{} If that is you, add `--to me`.", fault.remedy).into(),
-        ..fault
-    };
-    let link = context.connect().await.map_err(no_team)?;
-    let own = own_person(&link).await.map_err(no_team)?;
+    /// Returns whom the person has named for this author, if that name still means the same person.
+    pub(crate) async fn recall(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<Option<PersonId>, CliError> {
+        let file = home_file::read::<AuthorsFile>(&context.home()?, FILE)?;
+        let Some(named) = self.human.as_ref().and_then(|author| file.named(author)) else {
+            return Ok(None);
+        };
+        let current = match look_up(link, &named.person).await {
+            Err(fault) if fault.code == Code::NotFound => return Ok(None),
+            current => current?,
+        };
+        if !current.is_same_as(named) {
+            return Ok(None);
+        }
 
-    let person = match typed {
-        Some(typed) => find_person(&link, typed).await?,
-        None => recall_or_ask(context, &link, commit, &author).await?,
-    };
-    Ok((person != own).then_some(person))
-}
-
-async fn recall_or_ask(
-    context: &CliContext,
-    link: &DaemonLink<'_>,
-    commit: &CommitSummary,
-    author: &str,
-) -> Result<PersonId, CliError> {
-    let home = context.home()?;
-    let email = commit.email.to_lowercase();
-    let mut known = home_file::read::<AuthorsFile>(&home, FILE)?.authors;
-    // Version 0.6.0 did not use `.mailmap`.
-    if let Some(person) =
-        known.remove(&email).or(known.remove(&commit.recorded_email.to_lowercase()))
-        && let Ok(person) = find_person(link, CliRecipient::Named(Target::Person(person))).await
-    {
-        return Ok(person);
+        // They may replace their devices one by one.
+        if current != *named {
+            self.remember(context, current)?;
+        }
+        Ok(Some(named.person.clone()))
     }
 
-    let unknown = || {
-        CliError::usage(
-            format!("unknown author {author}; nothing was sent"),
-            "name the colleague with --to, or yourself with `--to me`.",
-        )
-    };
-    if !context.prints_for_person() || !prompt::can_ask() {
-        return Err(unknown());
+    /// Asks the person who this author is, and remembers the answer.
+    pub(crate) async fn ask(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<PersonId, CliError> {
+        let unknown = || {
+            let problem = match self.human {
+                Some(_) => format!("unknown author {}", self.describe()),
+                None => format!("{} seems to be a bot", self.describe()),
+            };
+            CliError::usage(
+                format!("{problem}; nothing was sent"),
+                "name the colleague with --to, or yourself with `--to me`.",
+            )
+        };
+        if !context.prints_for_person() || !prompt::can_ask() {
+            return Err(unknown());
+        }
+
+        let proposal = self.propose(context, link).await?;
+        let default = match &proposal {
+            Some(person) => format!(" [{}]", link.fetch_name(person).await),
+            None => String::new(),
+        };
+        let question = match self.human {
+            Some(_) => format!("Who is {}?", self.describe()),
+            None => format!("{} seems to be a bot. Who made this change?", self.describe()),
+        };
+        let question = format!("{question}\nType their name in messaging, or me{default}: ");
+        let person = match prompt::ask_for_word(&question).await?.ok_or_else(unknown)?.as_str() {
+            "" => proposal.ok_or_else(unknown)?,
+            name => find_person(link, CliRecipient::parse(name)?).await?,
+        };
+
+        self.remember(context, look_up(link, &person).await?)?;
+        Ok(person)
     }
-    let name =
-        prompt::ask_for_choice(&format!("Who is {author}? Type their name in messaging, or me: "))
-            .await?;
-    if name.is_empty() {
-        return Err(unknown());
-    }
 
-    let person = find_person(link, CliRecipient::parse(&name)?).await?;
-    home_file::change(&home, FILE, |file: &mut AuthorsFile| {
-        file.authors.insert(email, person.clone())
-    })?;
-    Ok(person)
-}
+    /// Offers to record `chosen` for this author, if the person has named somebody else before.
+    pub(crate) async fn offer_correction(
+        &self,
+        context: &CliContext,
+        chosen: Option<&PersonId>,
+    ) -> Result<(), CliError> {
+        if !context.is_typed_command() || !prompt::can_ask() || context.globals.yes {
+            return Ok(());
+        }
+        // `--to me` needs neither a daemon nor a readable record.
+        let file = home_file::read::<AuthorsFile>(&context.home()?, FILE).unwrap_or_default();
+        let Some(named) = self.human.as_ref().and_then(|author| file.named(author)) else {
+            return Ok(());
+        };
+        let Ok((link, own)) = self.connect(context).await else { return Ok(()) };
+        let chosen = chosen.unwrap_or(&own);
+        if *chosen == named.person {
+            return Ok(());
+        }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn authors_of_version_99c3fbd2_open_intact() {
-        let recorded = include_bytes!(
-            "../../crates/daemon-engine/src/tests/released/99c3fbd2/answers/authors.json"
+        let question = format!(
+            "You have said that {} is {}.\nUse {} from now on, and not only this time? [y/N] ",
+            self.describe(),
+            link.fetch_name(&named.person).await,
+            link.fetch_name(chosen).await
         );
-        let home = tempfile::tempdir().unwrap();
-        messaging_runtime::files::write_new(&home.path().join(FILE), recorded).unwrap();
-
-        let file = home_file::read::<AuthorsFile>(home.path(), FILE).unwrap();
-        assert_eq!(file.authors["alice@example.org"].as_str(), "alice");
+        if prompt::ask_yes_or_no(&question).await? {
+            self.remember(context, look_up(&link, chosen).await?)?;
+        }
+        Ok(())
     }
+
+    /// Returns the person in an older record, or else the only colleague with the author's name or address.
+    async fn propose(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+    ) -> Result<Option<PersonId>, CliError> {
+        let Some(author) = &self.human else { return Ok(None) };
+        let first_name = author.name.split_whitespace().next().unwrap_or_default();
+        let mailbox = author.email.split('@').next().unwrap_or_default();
+        let mut matching = std::collections::BTreeSet::new();
+        for start in [first_name, mailbox] {
+            let Ok(start) = Str::new(start.to_lowercase()) else { continue };
+            let found = search(link, PeopleQuery::Name(start), Count::clamped(u64::MAX)).await;
+            let persons = found.into_iter().flat_map(|(people, _)| people.persons);
+            let names = [first_name, mailbox, &author.name, &author.email];
+            matching.extend(persons.filter(|one| has_name(one, &names)).map(|one| one.person));
+        }
+        if matching.len() == 1 {
+            return Ok(matching.pop_first());
+        }
+
+        let mut emails = vec![author.email.as_str()];
+        // Version 0.6.0 did not use `.mailmap`.
+        if author.email == self.commit.email {
+            emails.push(&self.commit.recorded_email);
+        }
+        let file = home_file::read::<AuthorsFile>(&context.home()?, FILE)?;
+        let Some(person) = file.proposal(&emails) else { return Ok(None) };
+        let current = look_up(link, person).await.ok().filter(|named| !named.devices.is_empty());
+        Ok(current.map(|named| named.person))
+    }
+
+    fn remember(&self, context: &CliContext, person: NamedPerson) -> Result<(), CliError> {
+        if let Some(author) = &self.human {
+            let record = |file: &mut AuthorsFile| file.record(author, person);
+            home_file::change(&context.home()?, FILE, record)?;
+        }
+        Ok(())
+    }
+
+    fn describe(&self) -> String {
+        let bot = || format!("{} <{}>", self.commit.author, self.commit.email);
+        safe_line(&one_line(&self.human.as_ref().map_or_else(bot, ToString::to_string), 120))
+    }
+}
+
+async fn look_up(link: &DaemonLink<'_>, person: &PersonId) -> Result<NamedPerson, CliError> {
+    let detail = link.call::<call::PeopleGet>(&OnePerson { person: person.clone() }).await?;
+    let devices = detail.devices.iter().map(|view| view.device).collect();
+    Ok(NamedPerson { person: person.clone(), devices })
+}
+
+/// A stranger never matches, because anybody can choose their name.
+fn has_name(person: &Person, names: &[&str]) -> bool {
+    let profile = [&person.name, &person.handle, &person.email];
+    let mut own =
+        profile.into_iter().flatten().map(PeerText::as_untrusted).chain([person.person.as_str()]);
+    person.relation != Relation::Stranger
+        && own.any(|own| names.iter().any(|name| name.to_lowercase() == own.to_lowercase()))
 }

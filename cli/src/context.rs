@@ -351,6 +351,11 @@ impl DaemonLink<'_> {
         self.context.print_note(text);
     }
 
+    /// Returns a person's name as it is typed, and safe for a terminal.
+    pub(crate) async fn fetch_name(&self, person: &messaging_core::ids::PersonId) -> String {
+        crate::render::safe_line(&self.fetch_display_names(person).await.typeable_name(person))
+    }
+
     /// Whether this home is in a key directory. The result is cached.
     pub(crate) async fn is_in_directory(&self) -> bool {
         let query_realm = || async {

@@ -41,6 +41,7 @@ mod control;
 mod conversations;
 mod demo;
 mod devices;
+mod earlier_questions;
 mod environment;
 mod error;
 mod event_loop;

@@ -1,6 +1,7 @@
 //! Questions to the person at the terminal.
 //! Spec: §11
 
+pub(crate) mod editor;
 pub(crate) mod plan;
 
 use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
@@ -21,8 +22,12 @@ pub(crate) fn can_ask() -> bool {
 /// Asks a yes/no question that defaults to no. The sentence may contain untrusted text, so it is
 /// sanitized to one line. Keys that were typed before it appeared do not answer it.
 pub(crate) async fn confirm(sentence: &str) -> Result<bool, CliError> {
-    discard_typed(&std::io::stdin());
-    Ok(is_yes(&ask(&format_question(sentence)).await?))
+    ask_yes_or_no(&format_question(sentence)).await
+}
+
+/// Asks as [`confirm`] does, with a question that is already safe and complete.
+pub(crate) async fn ask_yes_or_no(question: &str) -> Result<bool, CliError> {
+    Ok(is_yes(&ask_for_choice(question).await?))
 }
 
 /// Asks as [`confirm`] does, with a key for each kind of yes. Returns what was typed, in lowercase.
@@ -38,8 +43,14 @@ pub(crate) async fn choose(sentence: &str, choices: &[(&str, &str)]) -> Result<S
 
 /// Returns what is typed after the question has appeared, in lowercase.
 pub(crate) async fn ask_for_choice(question: &str) -> Result<String, CliError> {
+    Ok(ask_for_word(question).await?.unwrap_or_default())
+}
+
+/// Asks as [`ask_for_choice`] does, but returns `None` if the input ends.
+pub(crate) async fn ask_for_word(question: &str) -> Result<Option<String>, CliError> {
     discard_typed(&std::io::stdin());
-    Ok(ask(question).await?.trim().to_ascii_lowercase())
+    let line = ask(question).await?;
+    Ok((!line.is_empty()).then(|| line.trim().to_ascii_lowercase()))
 }
 
 /// Lists untrusted options, and returns the index of the chosen one. Enter chooses none.

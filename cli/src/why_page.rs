@@ -127,6 +127,11 @@ impl<'a> StoryPage<'a> {
         join_sections(&sections)
     }
 
+    /// Draws only the lines and the commit.
+    pub(crate) fn render_change(&self) -> String {
+        join_sections(&[self.change_sections(BodyLength::Whole), vec![self.note_rows()]].concat())
+    }
+
     /// Draws each conversation whole, with its edits and commands.
     pub(crate) fn render_full(&self) -> String {
         let mut sections = self.change_sections(BodyLength::Whole);

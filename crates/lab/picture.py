@@ -46,7 +46,7 @@ def record(lab: Lab) -> dict[str, list[str]]:
     write_answer(answering, ANSWER)
 
     return {
-        "1. Ada asks about a line": rows(asking, QUESTION, "changed that line"),
+        "1. Ada asks about a line": rows(asking, QUESTION, "> price"),
         "2. Bob sees the conversation that wrote it": rows(answering, "messaging answer", "even with"),
         "3. Ada gets only what he sent": rows(asking, "answers:", "short expiry"),
     }

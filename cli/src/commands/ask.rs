@@ -74,6 +74,8 @@ pub(crate) struct AskArgs {
     /// Send from this mailbox [default: cli]
     #[arg(long = "as", value_name = "NAME", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: Option<SessionName>,
+    #[arg(skip)]
+    returns_at_once: bool,
 }
 
 impl AskArgs {
@@ -84,6 +86,11 @@ impl AskArgs {
         key: Option<String>,
     ) -> Self {
         Self { to, text: Some(text), wait, key, ..Self::default() }
+    }
+
+    /// Sends the question, and does not wait for its answer.
+    pub(super) async fn send(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        Self { returns_at_once: true, ..self }.run(context).await
     }
 
     pub(crate) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
@@ -98,7 +105,11 @@ impl AskArgs {
             self.text =
                 Some(body::with_stdin(context, self.text, TextPurpose::AgentMessage).await?);
         }
-        let rules = AskWaitRules::of(context, self.wait);
+        let rules = if self.returns_at_once {
+            AskWaitRules::without_wait(context)
+        } else {
+            AskWaitRules::of(context, self.wait)
+        };
         rules.refuse_blank(self.text.as_deref(), &self.file)?;
         let mut recipient = parse_starting_agent(context, &self.to).await?;
         // A script's `ask bob` has always failed, and must not start to write to a colleague.

@@ -1,0 +1,39 @@
+//! Recognises the person's own commits.
+//! Spec: §11 "Answers"
+
+use messaging_core::peer_text::one_line;
+use messaging_transcripts::{CommitAuthor, CommitSummary};
+use messaging_worktree::repository::Repository;
+
+/// The person's name and address in git, as they have set them and after `.mailmap`.
+#[derive(Debug, Default)]
+pub(crate) struct GitIdentity(Vec<CommitAuthor>);
+
+impl GitIdentity {
+    pub(crate) fn of(repository: &Repository) -> Self {
+        let setting = |key| repository.run(&["config", key]).unwrap_or_default();
+        let own = CommitAuthor { name: setting("user.name"), email: setting("user.email") };
+        Self(CommitAuthor::mapped(repository, &own.to_string()).into_iter().chain([own]).collect())
+    }
+
+    /// Returns "you", or else `name`. Somebody who calls themselves that gets their address instead.
+    pub(crate) fn label_author(&self, commit: &CommitSummary, name: &str) -> String {
+        if self.is_author_of(commit) {
+            "you".to_owned()
+        } else if name.trim().eq_ignore_ascii_case("you") {
+            format!("<{}>", one_line(&commit.email, 28))
+        } else {
+            one_line(name, 28)
+        }
+    }
+
+    pub(crate) fn is_author_of(&self, commit: &CommitSummary) -> bool {
+        self.matches(&commit.author, &commit.email) || self.matches("", &commit.recorded_email)
+    }
+
+    /// The name is enough, because a forge may squash a change under another of the person's addresses.
+    pub(super) fn matches(&self, name: &str, email: &str) -> bool {
+        let is_same = |own: &str, value: &str| !value.is_empty() && own.eq_ignore_ascii_case(value);
+        self.0.iter().any(|own| is_same(&own.name, name) || is_same(&own.email, email))
+    }
+}

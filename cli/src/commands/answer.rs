@@ -2,6 +2,8 @@
 //! Spec: §11 "Answers"
 
 mod draft;
+mod earlier;
+mod provider;
 mod question;
 mod review;
 mod sources;
@@ -12,13 +14,14 @@ use self::question::WaitingQuestion;
 use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, prompt};
+use crate::render::{CliOutput, truncate_to_width};
+use crate::{complete, prompt, screen};
 
 /// Answer a colleague's question yourself
 ///
 /// Shows the question, and the passage of your Claude Code or Codex conversation that fits it. You can write the answer, or have
 /// your harness draft one on your quota. Your colleague gets only the text that you have seen and sent.
+/// Then it offers the next question.
 ///
 /// This works for a question to you or to one of your agents, even a closed one, and for a task that has only text. With an id
 /// and TEXT, it sends that at once. You must type it in your own terminal.
@@ -65,7 +68,41 @@ impl AnswerArgs {
             Some(text) if self.id.is_some_and(|id| question.has_id(&id)) => {
                 question.send_answer(context, text).await
             }
+            None => review_in_turn(context, question).await,
             text => review::run(context, &question, text).await,
         }
+    }
+}
+
+/// Shows a question, and then offers each of the others that wait.
+async fn review_in_turn(
+    context: &CliContext,
+    mut question: WaitingQuestion,
+) -> Result<CliOutput, CliError> {
+    let mut seen = Vec::new();
+    loop {
+        let output = review::run(context, &question, None).await?;
+        seen.push(question.exchange.id);
+        if !context.is_typed_command() || context.globals.yes {
+            return Ok(output);
+        }
+        // The answer is sent, so a failure from here on must not be reported as its outcome.
+        let Ok(Some((next, count))) = WaitingQuestion::next(context, &seen).await else {
+            return Ok(output);
+        };
+
+        context.print_to_stderr(&output.text);
+        let waiting = if count == 1 {
+            "1 more question waits:".to_owned()
+        } else {
+            format!("{count} more questions wait. The next one is:")
+        };
+        let summary =
+            truncate_to_width(&format!("  {}", next.summary()), screen::prompt_terminal_width());
+        if !prompt::ask_yes_or_no(&format!("\n{waiting}\n{summary}\nShow it? [y/N] ")).await? {
+            return Ok(CliOutput { text: String::new(), ..output });
+        }
+        context.print_to_stderr("\n");
+        question = next;
     }
 }

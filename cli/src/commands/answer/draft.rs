@@ -2,37 +2,38 @@
 //! Spec: §11 "Answers"
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Stdio;
 
 use messaging_actions::shares_file::{ShareEntry, SharesFile};
 use messaging_client::Place;
-use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
 use messaging_daemon_engine::{ShareJob, ShareJobResult};
-use messaging_harness::provider::window::WindowProvider;
-use messaging_harness::provider::{Variables, own_variables};
+use messaging_harness::provider::own_variables;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{AgentView, ListAgents};
+use messaging_ipc::latest::ListAgents;
 use messaging_share::{DraftSources, RunnerSettings, SharedFiles};
 use messaging_transcripts::{
     ChangeStory, FoundConversation, MatchBasis, PassageSize, write_for_model,
 };
-use messaging_worktree::repository::Repository;
 use tokio::io::AsyncWriteExt as _;
 
+use super::provider::{ProviderName, check_windows};
 use super::question::WaitingQuestion;
 use crate::address::own_person;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::passages::format_day;
-use crate::render::safe_line;
+use crate::prompt;
 use crate::shares::RunnerJob;
 
 pub(super) struct DraftRunner<'a> {
     story: &'a ChangeStory,
     best: &'a FoundConversation,
     settings: RunnerSettings,
+    provider: ProviderName,
+    /// Whether a record shows that the conversation had the same provider.
+    is_provider_known: bool,
     owner: String,
 }
 
@@ -58,11 +59,13 @@ impl<'a> DraftRunner<'a> {
 
         let link = context.connect().await?;
         let agents = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
-        check_provider(&Place::home(&context.home()?), &agents, story, &settings, &variables)?;
+        let place = Place::home(&context.home()?);
+        let has_window = check_windows(&place, &agents, story, &settings, &variables)?;
+        let provider = ProviderName::of(settings.harness, &variables)?;
+        let is_provider_known = provider.check(&best.saved)? || has_window;
 
-        let own = own_person(&link).await?;
-        let owner = safe_line(&link.fetch_display_names(&own).await.typeable_name(&own));
-        Ok(Self { story, best, settings, owner })
+        let owner = link.fetch_name(&own_person(&link).await?).await;
+        Ok(Self { story, best, settings, provider, is_provider_known, owner })
     }
 
     pub(super) fn describe(&self) -> String {
@@ -74,12 +77,17 @@ impl<'a> DraftRunner<'a> {
         format!("have {} draft one, at {provider}", self.settings.harness.table_entry().title())
     }
 
-    /// Returns a draft, with a last line that says what it is based on.
+    /// Returns a draft, with a last line that says what it is based on. It is empty if the person stops it.
     pub(super) async fn draft(
         &self,
         context: &CliContext,
         question: &WaitingQuestion,
     ) -> Result<String, CliError> {
+        let warning = "There is no record of which provider that conversation used, so this one may not have seen it yet.";
+        if !self.is_provider_known && !prompt::confirm(warning).await? {
+            return Ok(String::new());
+        }
+
         let home = context.home()?;
         let draft = Some(self.sources());
         let job = ShareJob {
@@ -116,12 +124,13 @@ impl<'a> DraftRunner<'a> {
         ))
     }
 
-    /// Lists the conversations of the runner's own account. Those of another must not reach its provider.
+    /// Lists the conversations of the runner's own account and provider. Those of another must not reach its provider.
     fn conversations(&self) -> impl Iterator<Item = &FoundConversation> {
         self.story
             .conversations
             .iter()
             .filter(|found| found.saved.settings == self.best.saved.settings)
+            .filter(|found| self.provider.check(&found.saved).is_ok())
     }
 
     fn sources(&self) -> DraftSources {
@@ -157,54 +166,6 @@ fn heading_for_model(found: &FoundConversation) -> String {
         }
     };
     format!("[This conversation of {} {basis}.]\n", format_day(found.at))
-}
-
-/// Fails if a window in the repository, with the same settings folder, may have used another provider or account.
-fn check_provider(
-    place: &Place,
-    agents: &[AgentView],
-    story: &ChangeStory,
-    settings: &RunnerSettings,
-    variables: &Variables,
-) -> Result<(), CliError> {
-    let harness = settings.harness.table_entry();
-    let route = settings.route()?;
-    // The records of 0.5.0 have no folder.
-    let older = agents.iter().filter_map(|agent| {
-        Some((
-            PathBuf::from(agent.folder.as_ref()?.as_untrusted()),
-            Some(WindowProvider::of(place, &agent.agent)?),
-        ))
-    });
-
-    for (folder, provider) in WindowProvider::all(place, harness).into_iter().chain(older) {
-        let other = match provider {
-            Some(window)
-                if !window.has_settings_of(harness, variables)
-                    || window.is_same_as(harness, &route, variables) =>
-            {
-                continue;
-            }
-            Some(window) if window.route.to_string() != route.to_string() => {
-                window.route.to_string()
-            }
-            Some(_) => "another account or path there".to_owned(),
-            None => "an unknown provider".to_owned(),
-        };
-        // A worktree may have been removed since.
-        if story.conversations.iter().any(|found| found.saved.folder == folder)
-            || Repository::root_of(&folder)
-                .is_some_and(|root| story.repository.shares_history_with(root))
-        {
-            return Err(CliError::new(
-                Code::Forbidden,
-                format!(
-                    "this terminal's settings use {route}, but a window in that repository used {other}"
-                ),
-            ));
-        }
-    }
-    Ok(())
 }
 
 /// Runs `share answer`. However this process ends, that one then stops the harness and deletes its files.

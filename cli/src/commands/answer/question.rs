@@ -16,14 +16,15 @@ use messaging_ipc::latest::{RequestText, RequestView};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::shapes::Direction;
-use messaging_transcripts::CodeReference;
+use messaging_transcripts::CodeQuestion;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, PendingRequestRef};
 use crate::prompt;
-use crate::render::{CliOutput, safe_line, wrap_with_prefix};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::render::question::{describe_place, render_question, render_section};
+use crate::render::{CliOutput, safe_line};
+use crate::screen::OutputSettings;
 use crate::sending::reply::reply_by_id;
 
 /// The first schema whose daemon has `request.reply`.
@@ -65,8 +66,7 @@ impl WaitingQuestion {
                 && (is_meant || typed.is_some_and(|id| has_id(exchange, id)))
         });
         let has_other_request = !waiting.is_empty();
-        waiting
-            .retain(|exchange| exchange.answerable || exchange.state == ExchangeState::WithPerson);
+        waiting.retain(is_question);
 
         let index = match waiting.len() {
             0 if has_other_request => return Err(CliError::new(
@@ -87,24 +87,61 @@ impl WaitingQuestion {
             }
             1 => Some(0),
             _ => {
-                let options: Vec<_> = waiting
-                    .iter()
-                    .map(|exchange| {
-                        format!("{}: {}", asker(exchange), exchange.preview.one_line(200))
-                    })
-                    .collect();
+                let mut options = Vec::new();
+                for exchange in &waiting {
+                    let content =
+                        link.call::<call::RequestGet>(&GetRequest { id: exchange.id }).await;
+                    let text =
+                        content.map_or(exchange.preview.clone(), |content| content.text.clone());
+                    options.push(summarise(&asker(exchange), text.as_untrusted()));
+                }
+                context.print_to_stderr(&format!("{} questions wait:\n", options.len()));
                 prompt::pick("Which question?", &options).await?
             }
         };
-        let Some(exchange) = index.map(|index| waiting.swap_remove(index)) else { return Ok(None) };
+        match index {
+            Some(index) => Self::load(&link, waiting.swap_remove(index)).await.map(Some),
+            None => Ok(None),
+        }
+    }
 
-        let content = link.call::<call::RequestGet>(&GetRequest { id: exchange.id }).await?;
-        Ok(Some(Self {
-            asker: asker(&exchange),
-            warnings: fetch_warnings(&link, exchange.id).await,
+    /// Returns the first waiting question that is not among `seen`, and how many such there are.
+    pub(super) async fn next(
+        context: &CliContext,
+        seen: &[Ulid],
+    ) -> Result<Option<(Self, usize)>, CliError> {
+        let link = context.connect().await?;
+        let mut waiting =
+            link.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges.unwrap_or_default();
+        waiting.retain(|exchange| {
+            exchange.direction == Direction::In
+                && exchange.next_step().is_some()
+                && is_question(exchange)
+                && !seen.contains(&exchange.id)
+        });
+
+        let count = waiting.len();
+        let Some(first) = waiting.into_iter().next() else { return Ok(None) };
+        Ok(Some((Self::load(&link, first).await?, count)))
+    }
+
+    async fn load(link: &DaemonLink<'_>, exchange: OpenExchange) -> Result<Self, CliError> {
+        Ok(Self {
+            content: link.call::<call::RequestGet>(&GetRequest { id: exchange.id }).await?,
+            asker: link.fetch_name(&exchange.peer.person).await,
+            warnings: fetch_warnings(link, exchange.id).await,
             exchange,
-            content,
-        }))
+        })
+    }
+
+    /// Describes it in one line.
+    pub(super) fn summary(&self) -> String {
+        summarise(&self.asker, self.content.text.as_untrusted())
+    }
+
+    /// Splits its text.
+    pub(super) fn parts(&self) -> CodeQuestion<'_> {
+        CodeQuestion::parse(self.content.text.as_untrusted())
     }
 
     pub(super) fn has_id(&self, typed: &str) -> bool {
@@ -121,35 +158,28 @@ impl WaitingQuestion {
             .map(PeerText::as_untrusted)
     }
 
+    /// Renders the exchange so far. The quote is left out, because this clone's copy of the line is more reliable.
     pub(super) fn render(&self, screen: &OutputSettings) -> String {
-        let mut rows = Vec::new();
-        let mut add = |heading: &str, text: &str| {
-            rows.extend(
-                wrap_with_prefix(screen.columns(), "", "    ", &safe_line(heading))
-                    .iter()
-                    .map(|row| screen.paint(TextStyle::Strong, row)),
-            );
-            rows.extend(wrap_with_prefix(screen.columns(), "  ", "  ", text.trim_end()));
-        };
+        let mut text = String::new();
         for earlier in &self.content.earlier {
-            add(&format!("{} asked:", self.asker), earlier.question.as_untrusted());
-            add("The answer was:", earlier.answer.as_untrusted());
+            text += &render_question(
+                screen,
+                &format!("{} asked", self.asker),
+                earlier.question.as_untrusted(),
+            );
+            text += &render_section(screen, "The answer was:", earlier.answer.as_untrusted());
         }
 
-        let (words, reference) = CodeReference::split_off(self.content.text.as_untrusted());
+        let CodeQuestion { words, reference, .. } = self.parts();
         let subject = match reference {
-            Some(CodeReference { repository, lines: Some(lines), .. }) => {
-                format!("about {repository}, {lines}")
-            }
-            Some(CodeReference { repository, commit, .. }) => {
-                format!("about {repository}, commit {commit:.12}")
-            }
+            Some(reference) => format!("about {}", describe_place(&reference)),
             None if self.exchange.session.as_str() == crate::mailbox::DEFAULT => "you".to_owned(),
             None => format!("your agent {}", self.exchange.session),
         };
-        add(&format!("{} asks {subject}:", self.asker), words);
-        self.warnings.iter().for_each(|warning| add("Note:", warning));
-        rows.join("\n") + "\n"
+        text += &render_section(screen, &format!("{} asks {subject}:", self.asker), words);
+        self.warnings
+            .iter()
+            .fold(text, |text, warning| text + &render_section(screen, "Note:", warning))
     }
 
     pub(super) async fn send_answer(
@@ -198,6 +228,16 @@ impl WaitingQuestion {
         let denied = context.connect().await?.call::<call::RequestAnswer>(&params.into()).await?;
         Ok(CliOutput::of(&denied, format!("Denied. {} is told.\n", self.asker)))
     }
+}
+
+fn is_question(exchange: &OpenExchange) -> bool {
+    exchange.answerable || exchange.state == ExchangeState::WithPerson
+}
+
+fn summarise(asker: &str, text: &str) -> String {
+    let CodeQuestion { words, reference, .. } = CodeQuestion::parse(text);
+    let place = reference.and_then(|reference| reference.lines).map(|lines| format!(", {lines}"));
+    safe_line(&one_line(&format!("{asker}{}: {words}", place.unwrap_or_default()), 300))
 }
 
 fn has_id(exchange: &OpenExchange, typed: &str) -> bool {

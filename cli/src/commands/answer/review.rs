@@ -3,18 +3,18 @@
 //!
 //! Only a key that is typed after the whole text has appeared sends it. No flag or setting skips that.
 
-use std::time::{Duration, Instant};
-
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
 use messaging_runtime::files;
 use messaging_transcripts::ChangeStory;
 
 use super::draft::DraftRunner;
+use super::earlier::GivenAnswer;
 use super::question::WaitingQuestion;
 use super::sources;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::render::question::render_section;
 use crate::render::{CliOutput, safe_line, wrap_with_prefix};
 use crate::screen::OutputSettings;
 use crate::why_page::{PageStyle, StoryPage};
@@ -22,6 +22,7 @@ use crate::{pager, prompt, screen};
 
 /// The rows below the page.
 const MENU_ROWS: usize = 4;
+const UNKNOWN_KEY: &str = "Type one of the letters in brackets, and then Enter.\n";
 
 /// Shows the question, and then the person's `text` or else the passages.
 pub(super) async fn run(
@@ -30,19 +31,33 @@ pub(super) async fn run(
     text: Option<String>,
 ) -> Result<CliOutput, CliError> {
     let screen = OutputSettings::for_questions();
-    let later = || CliOutput::declined().with_note("Nothing was sent. The question keeps waiting.");
+    let later = || CliOutput {
+        text: "Nothing was sent. The question keeps waiting.\n".to_owned(),
+        ..CliOutput::declined()
+    };
     let heading = question.render(&screen);
     context.print_to_stderr(&heading);
     if let Some(text) = text {
+        context.print_to_stderr(&render_quote(&screen, question, None));
         return Ok(review_text(context, question, text).await?.unwrap_or_else(later));
     }
 
     let story = find_story(context, question).await;
+    let quote = render_quote(&screen, question, story.as_ref());
+    context.print_to_stderr(&quote);
+    let given = match &story {
+        Some(story) => GivenAnswer::find(context, question, story).await,
+        None => None,
+    };
+    let given_text = given.as_ref().map(|given| given.render(&screen) + "\n").unwrap_or_default();
+
     let mut style = PageStyle::for_screen(OutputSettings { color: context.screen.color, ..screen });
-    style.height = style.height.saturating_sub(heading.lines().count() + MENU_ROWS);
+    let used_rows: usize =
+        [&heading, &quote, &given_text].map(|text| text.lines().count()).iter().sum();
+    style.height = style.height.saturating_sub(used_rows + MENU_ROWS);
     let page = story.as_ref().map(|story| StoryPage::new(story, style));
     if let Some(page) = &page {
-        context.print_to_stderr(&format!("\n{}\n", page.render(&[])));
+        context.print_to_stderr(&format!("\n{}\n{given_text}", page.render(&[])));
     }
 
     let best = story.as_ref().and_then(|story| Some((story, story.conversations.first()?)));
@@ -55,6 +70,7 @@ pub(super) async fn run(
     };
     let choices = [
         Some("[w] write an answer".to_owned()),
+        given.is_some().then(|| "[r] reuse that answer".to_owned()),
         runner.as_ref().map(|runner| format!("[d] {}", runner.describe())),
         best.is_some().then(|| "[m] read all of it".to_owned()),
         question.exchange.answerable.then(|| "[n] deny".to_owned()),
@@ -63,10 +79,14 @@ pub(super) async fn run(
     let menu = choices.into_iter().flatten().collect::<Vec<_>>().join("   ");
 
     loop {
-        let text = match (ask_menu(&menu).await?.as_str(), &page, &runner) {
-            ("" | "x", ..) => return Ok(later()),
-            ("n", ..) if question.exchange.answerable => return question.deny(context).await,
-            ("w", ..) => read_typed_answer(context).await?,
+        let typed = ask_menu(&menu).await?;
+        let text = match (typed.to_ascii_lowercase().as_str(), &page, &runner) {
+            ("" | "x" | "later", ..) => return Ok(later()),
+            ("n" | "deny", ..) if question.exchange.answerable => {
+                return question.deny(context).await;
+            }
+            ("w" | "write", ..) => read_typed_answer(context, "").await?,
+            ("r", ..) => given.as_ref().map(|given| given.text.clone()).unwrap_or_default(),
             ("d", _, Some(runner)) => runner
                 .draft(context, question)
                 .await
@@ -79,12 +99,32 @@ pub(super) async fn run(
                 }
                 continue;
             }
-            _ => continue,
+            // The person has begun to type the answer.
+            _ if typed.chars().count() > 1 => read_typed_answer(context, &typed).await?,
+            _ => {
+                context.print_to_stderr(UNKNOWN_KEY);
+                continue;
+            }
         };
         if let Some(sent) = review_text(context, question, text).await? {
             return Ok(sent);
         }
     }
+}
+
+/// Renders the line that the colleague quotes, unless the page shows the same one.
+fn render_quote(
+    screen: &OutputSettings,
+    question: &WaitingQuestion,
+    story: Option<&ChangeStory>,
+) -> String {
+    let changed = story.and_then(|story| story.change.as_ref()?.lines.as_ref());
+    let own_lines = changed.map_or(&[][..], |changed| &changed.lines);
+    let quote = question
+        .parts()
+        .quote
+        .filter(|quote| own_lines.iter().all(|line| line.text.trim() != *quote));
+    quote.map(|quote| render_section(screen, "They quote this line:", quote)).unwrap_or_default()
 }
 
 /// After a failure, the person can still write an answer.
@@ -124,20 +164,27 @@ async fn review_text(
             ));
         }
 
-        match ask_menu("[s] send   [e] edit   [x] discard").await?.as_str() {
-            "x" => return Ok(None),
-            "s" => match question.send_answer(context, text.clone()).await {
+        let typed = ask_menu("[s] send   [e] edit   [x] discard").await?;
+        match typed.to_ascii_lowercase().as_str() {
+            "x" | "discard" => {
+                context.print_to_stderr("That text is discarded.\n");
+                return Ok(None);
+            }
+            "s" | "send" => match question.send_answer(context, text.clone()).await {
                 Err(fault) if fault.code != Code::NotFound => {
                     report(context, "Sending failed", &fault)
                 }
                 outcome => return outcome.map(Some),
             },
-            "e" => {
+            "e" | "edit" => {
                 text = edit(context, &text)
                     .inspect_err(|fault| report(context, "The text is unchanged", fault))
                     .unwrap_or(text)
             }
-            _ => {}
+            // The person has more to say.
+            _ if typed.contains(' ') => text = format!("{text}\n{typed}"),
+            "" => {}
+            _ => context.print_to_stderr(UNKNOWN_KEY),
         }
     }
 }
@@ -160,36 +207,24 @@ fn edit(context: &CliContext, text: &str) -> Result<String, CliError> {
     edit().map_err(|error| CliError::local_failure(error.to_string(), "check EDITOR."))
 }
 
-/// Reads lines up to an empty one, unless that came as part of a paste.
-async fn read_typed_answer(context: &CliContext) -> Result<String, CliError> {
-    const PASTE_GAP: Duration = Duration::from_millis(30);
-    const TERMINAL_LINE_BYTES: usize = if cfg!(target_os = "linux") { 4_094 } else { 1_022 };
-
-    let mut text = String::new();
-    prompt::write("Your answer (an empty line ends it):\n");
-    loop {
-        let start = Instant::now();
-        let line = prompt::ask("").await?;
-        if line.is_empty() || (line.trim().is_empty() && start.elapsed() > PASTE_GAP) {
-            return Ok(text);
-        }
-        if line.len() >= TERMINAL_LINE_BYTES {
-            context.print_to_stderr(
-                "Your terminal may have cut off that long line. You can complete it with [e].\n",
-            );
-        }
-        text += &line;
-    }
+/// Reads an answer that begins with the line `start`, unless that is empty.
+async fn read_typed_answer(context: &CliContext, start: &str) -> Result<String, CliError> {
+    let start = if start.is_empty() { String::new() } else { format!("{start}\n") };
+    context.print_to_stderr(&format!(
+        "Your answer (an empty line ends it):\n{}",
+        terminal_safe(&start)
+    ));
+    prompt::editor::read_paragraphs(start).await
 }
 
-/// Returns a key that was typed after the menu appeared. The end of the input counts as `x`.
+/// Returns a line that was typed after the menu appeared. The end of the input counts as `x`.
 async fn ask_menu(menu: &str) -> Result<String, CliError> {
     messaging_runtime::terminal::discard_typed(&std::io::stdin());
     let line = prompt::ask(
         &(wrap_with_prefix(screen::prompt_terminal_width(), "", "", menu).join("\n") + "\n> "),
     )
     .await?;
-    Ok(if line.is_empty() { "x" } else { line.trim() }.to_ascii_lowercase())
+    Ok(if line.is_empty() { "x" } else { line.trim() }.to_owned())
 }
 
 fn report(context: &CliContext, outcome: &str, fault: &CliError) {

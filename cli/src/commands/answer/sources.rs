@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{AgentView, ListAgents};
 use messaging_transcripts::{
-    ChangeStory, CodeChange, CodeReference, CommitSummary, SearchWords, StoryQuery,
+    ChangeStory, CodeChange, CodeQuestion, CodeReference, CommitSummary, SearchWords, StoryQuery,
 };
 use messaging_worktree::repository::Repository;
 
@@ -35,7 +35,8 @@ pub(super) async fn find(
     let checkouts = open_checkouts(folders.chain(std::env::current_dir()));
 
     // The first question chooses the conversations, so that a follow-up gets the same ones.
-    let (first, reference) = CodeReference::split_off(question.texts().next().unwrap_or_default());
+    let CodeQuestion { words: first, quote, reference } =
+        CodeQuestion::parse(question.texts().next().unwrap_or_default());
     let lines = reference.as_ref().and_then(|reference| reference.lines.as_ref());
     let (repository, change) = match question.texts().find_map(|text| find_commit(&checkouts, text))
     {
@@ -63,9 +64,11 @@ pub(super) async fn find(
         }
     };
 
-    // Without the commit, the file's name is all that says what "Why?" is about.
+    // Without the commit, the file's name and the quote are all that says what "Why?" is about.
     let file = lines.and_then(|lines| Path::new(&lines.path).file_stem()?.to_str());
-    let words = format!("{first} {}", if change.is_none() { file.unwrap_or_default() } else { "" });
+    let hints = if change.is_none() { [file, quote] } else { [None; 2] };
+    let words =
+        [first].into_iter().chain(hints.into_iter().flatten()).collect::<Vec<_>>().join(" ");
     let window = question.content.conversation.clone();
     let query = StoryQuery { change, question: SearchWords::of(&words), window };
     let mut story = passages::find_story(context, catalog, repository, query).await?;

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shutil
 
 import pytest
 
@@ -53,7 +54,9 @@ def test_a_question_reaches_a_conversation_that_was_compacted_cleared_and_closed
     leave(desk)
     bob, ada = desk.terminal, PersonsTerminal(lab.alice)
     status, own = bob.run("messaging why price.py:1")
-    assert status == 0 and "wrote this line" in own and "refund test" in own and "resume" in own and "guess" not in own, own
+    assert (
+        status == 0 and "wrote this line" in own and "refund test" in own and "resume" in own and "guess" not in own
+    ), own
     saved = transcripts(lab.bob)
 
     ada.start("messaging why price.py:1 'Why no cache?'")
@@ -135,6 +138,27 @@ def test_a_draft_goes_to_no_other_provider_than_the_windows(lab):
     shown = desk.terminal.finish()[1]
     assert "No draft is possible" in shown and "[d]" not in shown and "Denied" in shown, shown
     assert "refund test" in shown and not (lab.bob.home / "ran").exists()
+
+
+@kinds(ClaudeCode, Codex)
+def test_without_a_record_of_its_window_a_conversation_goes_to_no_provider_unasked(lab, kind):
+    desk = make_change(lab, kind)
+    desk.window.type("/exit")
+    assert desk.window.shows("ENDED"), desk.window.screen
+    shutil.rmtree(lab.bob.home / ".messaging/harness/providers")
+    for path, text in transcripts(lab.bob).items():
+        path.write_bytes(text.replace(b'"model_provider":"', b'"model_provider":"former-'))
+
+    asks(lab)
+    desk.terminal.start("messaging answer")
+    if kind is ClaudeCode:
+        press(desk.terminal, "[d]", "d")
+        press(desk.terminal, "no record of which provider", "")
+        assert until(lambda: desk.terminal.screen.count("[w]") == 2)
+    press(desk.terminal, "[w]", "")
+    shown = desk.terminal.finish()[1]
+    assert kind is ClaudeCode or ("that conversation used former-" in shown and "[d]" not in shown), shown
+    assert not desk.agent.model.has_request()
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])

@@ -1,7 +1,6 @@
 //! Finds the person behind a commit.
 //! Spec: §11 "Answers"
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use messaging_worktree::repository::Repository;
@@ -24,7 +23,7 @@ const BOT_WORDS: &[&str] = &[
 ];
 /// The names that mark one only as a whole, because some are also people's surnames.
 const BOT_NAMES: &[&str] =
-    &["bors", "ci", "codex", "copilot", "homu", "jenkins", "mergify", "renovate"];
+    &["bors", "ci", "claude", "codex", "copilot", "homu", "jenkins", "mergify", "renovate"];
 
 /// A name and an address in git, after `.mailmap`. Anybody can forge them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,7 +51,8 @@ impl CommitAuthor {
         let text = format!("{} {mailbox}", self.name).to_lowercase().replace("no-reply", "noreply");
         BOT_NAMES.contains(&self.name.to_lowercase().as_str())
             || self.name.ends_with("Bot")
-            || self.name.ends_with(" CI")
+            || mailbox == "ci"
+            || self.name.split_whitespace().any(|word| word == "CI")
             || text
                 .split(|character: char| !character.is_alphabetic())
                 .any(|word| BOT_WORDS.contains(&word))
@@ -74,21 +74,21 @@ impl CommitSummary {
             return Some(author);
         }
 
-        let trailers = self.body.lines().filter_map(|line| line.split_once(':'));
+        let last_paragraph = self.body.rsplit("\n\n").next().unwrap_or_default();
+        let trailers = last_paragraph.lines().filter_map(|line| line.split_once(':'));
         let contacts: Vec<_> = trailers
-            .filter(|(key, _)| key.trim().eq_ignore_ascii_case("co-authored-by"))
+            .filter(|(key, _)| key.eq_ignore_ascii_case("co-authored-by"))
             .map(|(_, contact)| contact.trim())
             .collect();
         if contacts.len() > MAX_CO_AUTHORS {
             return None;
         }
 
-        let humans: BTreeMap<_, _> = contacts
-            .into_iter()
-            .filter_map(|contact| CommitAuthor::mapped(repository, contact))
-            .filter(|author| !author.is_bot())
-            .map(|author| (author.email.to_lowercase(), author))
-            .collect();
-        if humans.len() == 1 { humans.into_values().next() } else { None }
+        // A co-author without an address may be a person too.
+        let authors = contacts.into_iter().map(|contact| CommitAuthor::mapped(repository, contact));
+        let mut humans = authors.collect::<Option<Vec<_>>>()?;
+        humans.retain(|author| !author.is_bot());
+        humans.dedup_by_key(|author| author.to_string().to_lowercase());
+        if humans.len() == 1 { humans.pop() } else { None }
     }
 }

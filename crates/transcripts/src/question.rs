@@ -13,7 +13,8 @@ use crate::reference::CodeReference;
 const QUOTE_CHARS: usize = 200;
 const QUOTE_START: &str = "\n> ";
 /// A line with one of these words is quoted only if it has no literal that could be their value.
-const SECRET_WORDS: &[&str] = &["auth", "credential", "key", "pass", "pwd", "secret", "token"];
+const SECRET_WORDS: &[&str] =
+    &["auth", "bearer", "connect", "credential", "key", "login", "pass", "pw", "secret", "token"];
 
 /// The parts of a question's text. A colleague chooses them, so they are untrusted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,12 +90,13 @@ impl QuestionSubject {
         let is_same_commit = other.commit == self.reference.commit;
         match (&self.reference.lines, &other.lines) {
             (None, None) => is_same_commit,
+            // The number decides, because a quote can be forged.
+            (Some(own), Some(asked)) if own.path == asked.path && is_same_commit => {
+                own.first <= asked.last && asked.first <= own.last
+            }
             (Some(own), Some(asked)) if own.path == asked.path => {
-                let has_quoted_line =
-                    other.repository.eq_ignore_ascii_case(&self.reference.repository)
-                        && self.unique_lines.iter().any(|line| question.quote == Some(line));
-                has_quoted_line
-                    || (is_same_commit && own.first <= asked.last && asked.first <= own.last)
+                other.repository.eq_ignore_ascii_case(&self.reference.repository)
+                    && self.unique_lines.iter().any(|line| question.quote == Some(line))
             }
             _ => false,
         }
@@ -121,8 +123,11 @@ impl ChangedLines {
 fn may_be_secret(line: &str) -> bool {
     let lowercase = line.to_lowercase();
     let has_secret_word = SECRET_WORDS.iter().any(|word| lowercase.contains(word));
-    // A setting needs no quotes, and a call has brackets.
-    let has_literal = line.contains(['"', '\'', '`']) || !line.contains('(');
+    // A setting needs no quotes, so only a plain call counts as having no literal.
+    let is_call = line.split_once('(').is_some_and(|(name, _)| name.ends_with(char::is_alphabetic))
+        && line.trim_end_matches([';', ':', '{', ' ']).ends_with(')')
+        && !line.contains('#');
+    let has_literal = line.contains(['"', '\'', '`']) || !is_call;
     let mut words = line
         .split(|character: char| !character.is_ascii_alphanumeric() && !"+/".contains(character));
     let has_random_word = words.any(|word| {

@@ -3,12 +3,14 @@
 use super::computer::ComputerFixture;
 use crate::CommitAuthor;
 
-const BOTS: [&str; 6] = [
+const BOTS: [&str; 8] = [
     "dependabot[bot] <49699333+dependabot[bot]@users.noreply.github.com>",
     "Claude Opus 4.6 <noreply@anthropic.com>",
     "Copilot <175728472+Copilot@users.noreply.github.com>",
     "bors <bors@example.org>",
     "Acme CI <build@example.org>",
+    "CI Runner <runner@example.org>",
+    "Build Server <ci@example.org>",
     "MergeBot <merge@example.org>",
 ];
 const HUMANS: [&str; 3] = [
@@ -23,12 +25,14 @@ fn a_bots_commit_belongs_to_its_only_human_co_author() {
     let repository = computer.repository();
     computer.write(".mailmap", &format!("{} <old@example.org>\n", HUMANS[0]));
 
-    let lists: [(&[&str], _); 5] = [
+    let lists: [(&[&str], _); 7] = [
         (&[], None),
         (&BOTS, None),
         (&[BOTS[1], HUMANS[1]], Some(HUMANS[1])),
         (&["B <old@example.org>", HUMANS[0]], Some(HUMANS[0])),
         (&HUMANS[1..], None),
+        (&["Dan", HUMANS[1]], None),
+        (&["Dan <jenkins@example.org>", HUMANS[1]], None),
     ];
     for contact in BOTS.into_iter().chain(HUMANS) {
         for (co_authors, only_human) in lists {

@@ -34,8 +34,8 @@ proptest! {
     }
 
     #[test]
-    fn no_assigned_secret_is_quoted(name in "(DB_PASSWORD|apiKey|client_secret|token)", sign in "( = |=|: )", mark in "['\"`]?", value in "[a-z]{4,12}") {
-        prop_assert_eq!(quote_of(&format!("{name}{sign}{mark}{value}{mark}")), None);
+    fn no_assigned_secret_is_quoted(name in "(DB_PASSWORD|apiKey|client_secret|token)", sign in "( = |=|: )", mark in "['\"`]?", value in "[a-z]{4,12}", end in "(| # \\(prod\\)| # see\\(it\\)|\\(x)") {
+        prop_assert_eq!(quote_of(&format!("{name}{sign}{mark}{value}{mark}{end}")), None);
     }
 }
 
@@ -68,7 +68,7 @@ fn a_question_is_about_a_line_by_its_number_in_the_commit_or_by_a_unique_quote()
         let change = computer.history(&format!("a.py:{number}")).unwrap().changes.remove(0);
         let subject = QuestionSubject::of(&computer.repository(), &change).unwrap();
         for (asked, quote) in (1..).zip(texts) {
-            for difference in ["none", "commit", "path", "repository"] {
+            for difference in ["none", "quote", "commit", "path", "repository"] {
                 let mut reference =
                     CodeReference { lines: Some(lines(asked, asked)), ..subject.reference.clone() };
                 match difference {
@@ -81,10 +81,12 @@ fn a_question_is_about_a_line_by_its_number_in_the_commit_or_by_a_unique_quote()
                     _ => {}
                 }
 
+                let quote = if difference == "quote" { texts[0] } else { quote };
                 let question =
                     CodeQuestion { words: "Why?", quote: Some(quote), reference: Some(reference) };
                 let expected = asked == number
-                    && (difference == "none" || (difference == "commit" && number == 1));
+                    && (["none", "quote"].contains(&difference)
+                        || (difference == "commit" && number == 1));
                 assert_eq!(
                     subject.is_subject_of(&question),
                     expected,

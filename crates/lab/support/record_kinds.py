@@ -26,6 +26,10 @@ DROPPED = {
         attachment/deferred_tools_delta attachment/deferred_tools_record attachment/agent_listing_delta
         attachment/skill_listing attachment/auto_mode attachment/remote_session_change attachment/plan_mode
         attachment/command_permissions <system-reminder <local-command-caveat additional_tools world_state turn_context
+        attachment/critical_system_reminder
+    """,
+    "what is restored after a compaction": """
+        attachment/compact_file_reference attachment/invoked_skills attachment/task_status
     """,
     "results and reports": """
         <bash-stdout <local-command-stdout <task-notification attachment/hook_non_blocking_error system/informational

@@ -56,7 +56,10 @@ impl fmt::Display for CodeQuestion<'_> {
         if let Some(quote) = self.quote {
             write!(f, "{QUOTE_START}{quote}")?;
         }
-        self.reference.iter().try_for_each(|reference| write!(f, "\n{reference}"))
+        if let Some(reference) = &self.reference {
+            write!(f, "\n{reference}")?;
+        }
+        Ok(())
     }
 }
 

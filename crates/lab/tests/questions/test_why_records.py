@@ -60,6 +60,14 @@ class RecordedWindow:
         self.window.keys(key)
         self.expect(expected)
 
+    def choose(self, dialog):
+        """Presses Enter until a dialog closes. Claude Code drops a key that comes while it moves the focus."""
+        for _ in range(5):
+            self.window.keys("Enter")
+            if until(lambda: dialog not in self.window.screen, 5):
+                return
+        raise AssertionError(self.window.screen)
+
     def paste(self):
         self.lab.tmux("set-buffer", LOG)
         self.lab.tmux("paste-buffer", "-p", "-t", self.window.name)
@@ -180,7 +188,7 @@ def test_claude_codes_dialogs_and_plans_are_read(lab):
     record.expect("FEEDBACK-WORDS")
     for number in (3, 2, 1):
         record.press("Up", f"❯ {number}.")
-    record.window.keys("Enter")
+    record.choose("Would you like to proceed?")
 
     turn = call_deferred(record.next("FEEDBACK-WORDS").call(*agent.read(work / "plot.ipynb")), "NotebookEdit")
     edit = {"notebook_path": str(work / "plot.ipynb"), "cell_id": "c1", "new_source": "plot_histogram(prices)\nshow()"}

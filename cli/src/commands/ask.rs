@@ -117,9 +117,7 @@ impl AskArgs {
             let link = context.connect().await?;
             match find_person(&link, recipient.clone()).await {
                 Ok(person) if person != own_person(&link).await? => {
-                    recipient = CliRecipient::Named(Target::Agent(
-                        mailbox_of(context, &link, person).await?,
-                    ))
+                    recipient = CliRecipient::Named(Target::Agent(mailbox_of(person)?))
                 }
                 Err(fault) if fault.code != Code::NotFound => return Err(fault),
                 _ => {}

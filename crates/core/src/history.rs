@@ -11,7 +11,7 @@ use crate::envelope::{Class, SealedType};
 use crate::ids::Ulid;
 use crate::meaning::{self, Ends};
 use crate::payload::{MessagePayload, Payload};
-use crate::withdrawal::withdrawal_conv;
+use crate::withdrawal::{closed_copy, withdrawal_conv};
 
 /// Builds the payload of a signal.
 #[must_use]
@@ -34,9 +34,11 @@ pub fn signal_data(payload: &Value) -> Option<&Value> {
     part.get("data")
 }
 
-/// Whether a payload is a signal of linked devices or a withdrawal.
+/// Whether a payload is a signal of linked devices, a withdrawal or the closing of a copy.
 pub(crate) fn is_signal(payload: &Value) -> bool {
-    signal_data(payload).is_some() || withdrawal_conv(payload).is_some()
+    signal_data(payload).is_some()
+        || withdrawal_conv(payload).is_some()
+        || closed_copy(payload).is_some()
 }
 
 /// Like [`Payload::read`], but also accepts a signal.

@@ -10,6 +10,7 @@ pub(crate) mod backlog;
 pub(crate) mod catch_up;
 mod deferred;
 mod deliver;
+mod from_person;
 mod judged;
 mod line;
 mod lookups;

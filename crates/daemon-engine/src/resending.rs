@@ -4,6 +4,7 @@
 //! Only a device's own signature starts another try: a presence, an envelope or a refusal. So a relay
 //! that drops our mail gets no more than the doubling waits allow.
 
+pub(crate) mod renewal;
 mod sealed;
 
 use messaging_core::bucket::TokenBucket;

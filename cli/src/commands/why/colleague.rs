@@ -132,7 +132,7 @@ impl<'a> ColleagueQuestion<'a> {
         let text = CodeQuestion { words: words.trim(), quote, reference: Some(subject.reference) }
             .to_string();
         let address = match person {
-            Some(person) => mailbox_of(context, &link, person).await?.to_string(),
+            Some(person) => mailbox_of(person)?.to_string(),
             None => name.clone(),
         };
 

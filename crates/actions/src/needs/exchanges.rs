@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
 use messaging_ipc::latest::{HoldCause, RequestView};
+use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
 use serde::Serialize;
 
@@ -148,6 +149,8 @@ impl DeviceOverview {
             if session.as_str() == MAILBOX { String::new() } else { format!(" --as {session}") };
         let has_prompt = self.approvals.approvals.iter().any(|prompt| prompt.agent == *session);
         let has_last_words = self.session(session).is_some_and(|agent| agent.last_words.is_some());
+        let is_closed_agent =
+            self.session(session).is_some_and(|agent| agent.state == AgentState::Kept);
         let is_asking =
             |task| self.task(task).is_some_and(|task| ASKING.contains(&task.status.state));
         let prompt_command =
@@ -178,6 +181,13 @@ impl DeviceOverview {
                     ExchangePlace::Task(task),
                 )
             }
+            (ExchangeStep::Read, None) if is_closed_agent => (
+                "result",
+                exchange.answer.unwrap_or(id),
+                format!("{peer} → {session} (closed)"),
+                format!("agents read {session} {peer}"),
+                ExchangePlace::Agent(thread, session.clone()),
+            ),
             (ExchangeStep::Read, _) => {
                 let who = if exchange.denied {
                     format!("denied by {}", self.names.typeable_name(&exchange.peer.person))

@@ -238,6 +238,11 @@ fn recipient_refusal(
         return Ok(Some(Code::Refused));
     }
 
+    // Only a renewal is dated, and an agent may have taken the mailbox's name.
+    if mail.raw.get("at").is_some() && !session.is_cli() {
+        return Ok(Some(Code::Expired));
+    }
+
     // The scopes of local mail were checked when it was sent.
     let is_local = rules.is_this_device(&sender.machine);
     if session.tree.scope.is_some() && !is_local && !is_reply {

@@ -8,13 +8,16 @@ use messaging_store::StoreError;
 use super::AccessRules;
 use super::sender_access::AccessException;
 use crate::clients::lineage;
+use crate::clients::sessions::mailbox;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
 use crate::store::kept_mail::MailTable;
 use crate::store::request_approvals::{self, ReplyRight, RequestApproval};
 use crate::store::sent::SentRow;
 use crate::store::sessions::SessionRow;
-use crate::store::{conversations, guard, inbox, kept_mail, reminders, sent, shares};
+use crate::store::{
+    awaited, conversations, guard, inbox, kept_mail, mail_copies, reminders, shares,
+};
 
 /// How many replies to one message of an agent skip approval. All answers to one allowed request share as many.
 pub(crate) const FREE_REPLIES: u32 = 5;
@@ -71,9 +74,16 @@ impl AccessRules<'_> {
         session: &SessionRow,
         peer: &MachineId,
     ) -> Result<Option<SentRow>, StoreError> {
-        let Some(row) = reply_to.map(|id| sent::get(self.view, &id)).transpose()?.flatten() else {
-            return Ok(None);
-        };
+        let Some(id) = reply_to else { return Ok(None) };
+        let Some(row) = mail_copies::sent_to(self.view, &id, peer)? else { return Ok(None) };
+        // The person gets an answer however late it is, also in place of the agent that asked.
+        if session.is_cli()
+            && session.name.as_str() == mailbox::NAME
+            && awaited::expects_reply(self.view, &row.id)?
+        {
+            return Ok(Some(row));
+        }
+
         let earlier = EarlierMessage {
             table: MailTable::Sent,
             id: &row.id,

@@ -10,8 +10,9 @@ use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::views;
 use crate::store::agent_history::{self, AgentHistoryRange, AgentHistoryRow, AgentHistorySource};
+use crate::store::mail_copies;
 use crate::store::sessions::SessionId;
-use crate::store::{inbox, sent, tasks};
+use crate::store::{inbox, tasks};
 
 /// Returns a page of a conversation, oldest first, and whether more entries follow in the paging
 /// direction.
@@ -69,19 +70,26 @@ fn load_entry(
                 reply_to: row.reply_to,
             }))
         }
-        AgentHistorySource::Sent => Ok(sent::get(view, &entry.id)?.map(|row| ConvEntry::Mail {
-            id: row.id,
-            at: row.ts,
-            direction: Direction::Out,
-            peer: views::peer(&row.to_person, row.to_device, &row.to_label, row.to_agent.as_ref()),
-            preview: None,
-            attachments: None,
-            stage: row.stage,
-            code: row.code,
-            message_id: PeerText::new(row.message_id),
-            context_id: PeerText::new(row.context_id),
-            reply_to: row.reply_to,
-        })),
+        AgentHistorySource::Sent => {
+            Ok(mail_copies::message(view, &entry.id)?.map(|row| ConvEntry::Mail {
+                id: row.id,
+                at: row.ts,
+                direction: Direction::Out,
+                peer: views::peer(
+                    &row.to_person,
+                    row.to_device,
+                    &row.to_label,
+                    row.to_agent.as_ref(),
+                ),
+                preview: None,
+                attachments: None,
+                stage: row.stage,
+                code: row.code,
+                message_id: PeerText::new(row.message_id),
+                context_id: PeerText::new(row.context_id),
+                reply_to: row.reply_to,
+            }))
+        }
         AgentHistorySource::Task(role) => {
             let Some(task) = &entry.task else { return Ok(None) };
             Ok(tasks::get(view, task, role)?.map(|row| ConvEntry::Task {

@@ -25,7 +25,8 @@ use crate::clients::views;
 use crate::people::chats::{self, ChannelNameCache};
 use crate::store::archive::{self, ALL, ArchiveCursor, ArchiveFilter, ArchiveTable, MAIL};
 use crate::store::lines::ChatTable;
-use crate::store::{channels, inbox, lines, mail_index, sent, sent_text};
+use crate::store::mail_copies;
+use crate::store::{channels, inbox, lines, mail_index, sent_text};
 
 /// Builds the filter of a call. `None` means that nothing can match, as for an unknown channel.
 pub(crate) fn build_filter<'a>(
@@ -206,7 +207,7 @@ fn load(
             Ok(Some((mail, message)))
         }
         ArchiveTable::Sent => {
-            let Some(row) = sent::get(view, &place.id)? else { return Ok(None) };
+            let Some(row) = mail_copies::message(view, &place.id)? else { return Ok(None) };
             let history = views::stage_history(&row);
             let peer =
                 views::peer(&row.to_person, row.to_device, &row.to_label, row.to_agent.as_ref());

@@ -11,9 +11,9 @@ use messaging_store::StoreError;
 use crate::agents::stages;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
-use crate::store::sent::{self, SentRow};
+use crate::store::sent::SentRow;
 use crate::store::tombstones::{self, Tombstone};
-use crate::store::{erasure, inbox, sent_text, tasks};
+use crate::store::{erasure, inbox, mail_copies, sent_text, tasks};
 use crate::transport::{outbox, receipts};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::DaemonEffect;
@@ -33,12 +33,15 @@ pub(crate) fn delete_mail(
         tombstones::put(cx.tx, id, &item.from_person, Tombstone::Deleted)?;
     }
 
-    let Some(mail) = sent::get(cx.tx, id)? else { return Ok(item.is_some()) };
-    if mail.stage == Stage::Accepted {
-        stages::advance(engine, cx, id, Stage::Rejected, Some(Code::Forbidden))?;
+    let copies = mail_copies::list(cx.tx, id)?;
+    for mail in &copies {
+        if mail.stage == Stage::Accepted {
+            stages::advance(engine, cx, &mail.id, Stage::Rejected, Some(Code::Forbidden))?;
+        }
+        erase_sent_text(engine, cx, mail)?;
+        erasure::erase_sent(cx.tx, &mail.id)?;
     }
-    erase_sent_text(engine, cx, &mail)?;
-    erasure::erase_sent(cx.tx, id).map(|()| true)
+    Ok(item.is_some() || !copies.is_empty())
 }
 
 /// Deletes an ended task with its messages.

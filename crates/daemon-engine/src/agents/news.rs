@@ -28,9 +28,10 @@ use crate::engine::DaemonEngine;
 use crate::people::chats;
 use crate::store::inbox::{self, UnseenItemFilter};
 use crate::store::lines::{self, ChatMessageRow};
+use crate::store::mail_copies;
 use crate::store::news::{self, NewsRow, NewsRowKind};
 use crate::store::rooms::RoomKey;
-use crate::store::sent::{self, SentRow};
+use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
 use crate::store::{awaited, backlogs, channels, exchanges};
@@ -255,7 +256,7 @@ fn entry_from_row(
                 worker: None,
             }))
         }
-        NewsRowKind::Undelivered => match sent::get(view, &row.id)? {
+        NewsRowKind::Undelivered => match mail_copies::message(view, &row.id)? {
             Some(sent) => Ok((sent.stage.is_final() || sent.stage == Stage::Relayed)
                 .then(|| failed_send_entry(&sent))),
             None => Ok(load_line_and_room(view, row)?.map(|(line, room)| NewsEntry::Undelivered {

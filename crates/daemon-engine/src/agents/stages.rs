@@ -13,10 +13,12 @@ use crate::agents::news;
 use crate::agents::tasks::requester;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
+use crate::people::chats::closing;
 use crate::people::consent::{cards, sync};
 use crate::people::{chats, notices};
 use crate::resending;
-use crate::store::sent::{self, StageChange};
+use crate::store::sent::{self, SentRow, StageChange};
+use crate::store::{mail_copies, renewals};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
@@ -38,6 +40,11 @@ pub(crate) fn advance(
     if !row.stage.advances_to(stage, Track::Mail) {
         return Ok(());
     }
+    let message_before = match &row.first_copy {
+        Some(first) => mail_copies::message(cx.tx, first)?,
+        None => None,
+    };
+
     let at = cx.wall();
     row.stage = stage;
     row.code = code;
@@ -48,19 +55,39 @@ pub(crate) fn advance(
         || matches!(stage, Stage::Read | Stage::Replied)
         || (stage == Stage::Delivered && !is_message);
     sent::set_stage(cx.tx, &row, is_settled.then_some(at))?;
+    // A request that waits for approval is still renewed, so that a lost denial is repeated.
+    if !matches!(stage, Stage::Relayed | Stage::Held) {
+        renewals::delete(cx.tx, id)?;
+    }
+
+    let Some(before) = message_before else { return report_stage(engine, cx, &row) };
+    let message = mail_copies::message(cx.tx, &before.id)?.ok_or(StoreError::Other)?;
+    if closing::is_decided(&message) && !closing::is_decided(&before) {
+        closing::close_open_copies(engine, cx, &message)?;
+    }
+    if message.stage == before.stage { Ok(()) } else { report_stage(engine, cx, &message) }
+}
+
+/// Tells the sender, its subscribers and its task of a message's new stage.
+fn report_stage(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    row: &SentRow,
+) -> Result<(), StoreError> {
+    let stage = row.stage;
     // Do not report an undelivered cancel here: `cancel_failed` below ends the task, and that is
     // reported instead.
     if stage.is_final() && row.r#type != SealedType::TaskCancel {
-        news::record_undelivered(cx, &row)?;
+        news::record_undelivered(cx, row)?;
     }
     if row.r#type == SealedType::TaskCancel && stage.is_final() {
-        return requester::cancel_failed(engine, cx, &row);
+        return requester::cancel_failed(engine, cx, row);
     }
-    if !is_message {
+    if row.r#type != SealedType::Message {
         return Ok(());
     }
-    subscriptions::emit_delivery_event(&engine.ipc, cx, &row)?;
-    requester::record_delivery_stage(engine, cx, &row)
+    subscriptions::emit_delivery_event(&engine.ipc, cx, row)?;
+    requester::record_delivery_stage(engine, cx, row)
 }
 
 /// Expires mail that was not delivered, or not approved, in time.
@@ -114,6 +141,7 @@ pub(crate) fn apply_receipt(
             outbox::mark_relayed(engine, cx, &row.id)?;
             if row.stage == Stage::Held && receipt.stage == ReceiptStage::Delivered {
                 sent::set_approved(cx.tx, &row.id)?;
+                renewals::delete(cx.tx, &row.id)?;
             }
             if row.stage.advances_to(Stage::Rejected, Track::Mail) {
                 notices::alert_peer_lacks_key(engine, cx, from, receipt.code)?;

@@ -20,7 +20,7 @@ use crate::events::LogEvent;
 use crate::realm::EnvelopeRecipient;
 use crate::store::causal_budget::{self, MessageChainRecord, NewMessageChainRecord, UnattendedRun};
 use crate::store::inbox::InboxRow;
-use crate::store::sent;
+use crate::store::mail_copies;
 use crate::store::sessions::{self, SessionId, SessionRow};
 use crate::store::tasks::{self, TaskRow};
 use crate::turn::ctx::{CallResult, TurnContext};
@@ -242,7 +242,7 @@ fn chain_of_item(
     grants: Option<&Value>,
 ) -> Result<Option<MessageChainRecord>, StoreError> {
     if let Some(id) = &item.reply_to
-        && sent::get(view, id)?.is_some_and(|row| row.to_device == item.from_device)
+        && mail_copies::sent_to(view, id, &item.from_device)?.is_some()
         && let Some(trace) = causal_budget::get(view, id)?
     {
         return Ok(Some(trace));

@@ -6,6 +6,7 @@ use std::cmp::Reverse;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
+use messaging_core::stage::Stage;
 use messaging_ipc::latest::{self, Agents};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::{DescribeAgent, OneMessage, ReadAgent};
@@ -13,14 +14,16 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView};
 use messaging_ipc::scalars::{Conversation, True};
+use messaging_ipc::shapes::{ConvEntry, Direction};
 use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::agents::{agent_history, archive};
 use crate::engine::DaemonEngine;
 use crate::store::agent_history::{self as rows, AgentHistoryRange};
+use crate::store::inbox::ItemEvent;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{groups, inbox, notes, workers};
+use crate::store::{exchanges, groups, inbox, notes, workers};
 use crate::turn::ctx::{CallError, TurnContext};
 
 /// Lists this device's sessions except guests, most recently active first.
@@ -117,6 +120,19 @@ pub(super) fn read(
     let limit = params.limit.as_usize();
     let (entries, more) =
         agent_history::page(cx.tx, &sessions, (person, agent), history_range, limit)?;
+    for entry in &entries {
+        if let ConvEntry::Mail {
+            id,
+            direction: Direction::In,
+            stage: Stage::Delivered,
+            reply_to: Some(_),
+            ..
+        } = entry
+            && !exchanges::was_shown_to_person(cx.tx, id)?
+        {
+            inbox::apply(cx.tx, id, ItemEvent::ShownToPerson)?;
+        }
+    }
     Ok(HandlerResponse::Now(AgentRead::Entries { conversation, entries, more }))
 }
 

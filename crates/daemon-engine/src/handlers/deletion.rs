@@ -70,7 +70,7 @@ fn start_withdrawal(
 
     let task_id = match sent::get(cx.tx, id)? {
         Some(sent::SentRow { task_id: Some(task), .. }) => task,
-        Some(mail) => return withdrawal::withdraw_mail(engine, cx, &me, &mail).map(|()| None),
+        Some(_) => return withdrawal::withdraw_mail(engine, cx, &me, id).map(|()| None),
         None => *id,
     };
     match requester::load_task(cx, &task_id)? {

@@ -14,7 +14,8 @@ use crate::access::reading::ReadingItem;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
-use crate::store::{exchanges, sent, sent_text};
+use crate::store::mail_copies;
+use crate::store::{exchanges, sent_text};
 use crate::transport::{outbox, receipts};
 use crate::turn::ctx::{CallError, TurnContext};
 
@@ -38,7 +39,8 @@ pub(super) fn read(
         }));
     }
     inbox::check_not_taken_away(cx.tx, session, &params.id)?;
-    let row = sent::get(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
+    let row =
+        mail_copies::message(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
     if let Some(row) = &row {
         engine.ipc.watch_request(call.conn(), row.id);
         if row.stage.is_final() {

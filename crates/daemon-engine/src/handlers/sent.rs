@@ -15,6 +15,7 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::exchanges;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::store::mail_copies;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sent::{self, SentRow};
 use crate::store::{held, sent_text, withdrawals};
@@ -54,7 +55,7 @@ pub(super) fn outbox_status(
     let deferral = outbox::current_deferral(cx, &params.id)?;
     let mut state = latest::OutboxState::from(OutboxState { pending, waiting: deferral });
     state.approved = sent::was_approved(cx.tx, &params.id)?;
-    if let Some(row) = sent::get(cx.tx, &params.id)? {
+    if let Some(row) = mail_copies::message(cx.tx, &params.id)? {
         // The recipient's refusal also confirms that the relay had the message.
         state.refused_here = row.code == Some(Code::Refused)
             && row

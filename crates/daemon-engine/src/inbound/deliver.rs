@@ -14,12 +14,12 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::seal::Opened;
 use messaging_core::stage::Stage;
 use messaging_core::verify::Verified;
-use messaging_core::withdrawal::withdrawal_conv;
+use messaging_core::withdrawal::{closed_copy, withdrawal_conv};
 use messaging_ipc::shapes::{Kinship, REPLY_EXTENSION, TypedIn};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{judged, line, task};
+use super::{from_person, judged, line, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::{self, AccessResult, Permit};
@@ -30,6 +30,7 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::withdrawal;
 use crate::people::consent::holds::{self, RequestToApprove};
+use crate::people::consent::lifetime::MailLifetime;
 use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
@@ -39,7 +40,7 @@ use crate::store::inbox::ItemState;
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemEvent, ItemKind};
 use crate::store::request_approvals::ReplyRight;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, contacts, held, suggestions, tombstones, workers};
+use crate::store::{awaited, contacts, held, mail_copies, suggestions, tombstones, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -97,6 +98,11 @@ fn store_by_kind(
 ) -> Result<StorePayloadResult, StoreError> {
     let envelope = verified.envelope();
     if let Payload::Message(_) = &opened.payload
+        && from_person::confirm_renewal(engine, cx, envelope)?
+    {
+        return Ok(Ok(()));
+    }
+    if let Payload::Message(_) = &opened.payload
         && let Some(device) = stored_item_sender(cx, &envelope.id)?
     {
         // From the same device, this is a duplicate whose replay record expired early, as after the
@@ -105,6 +111,13 @@ fn store_by_kind(
         let is_redelivery = device == Some(envelope.from.device);
         return Ok(if is_redelivery { Ok(()) } else { Err(Code::InvalidRequest) });
     }
+    if let (Payload::Message(_), Some(copy)) = (&opened.payload, closed_copy(&opened.raw)) {
+        return match from_person::close_copy(engine, cx, envelope, &copy)? {
+            Ok(()) => line::send_delivered_receipt(engine, cx, envelope),
+            Err(code) => Ok(Err(code)),
+        };
+    }
+
     match &opened.payload {
         Payload::Receipt(receipt) => {
             if !stages::apply_receipt(engine, cx, &envelope.from.device, receipt)? {
@@ -255,6 +268,8 @@ fn receive_mail(
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
 ) -> Result<StorePayloadResult, StoreError> {
+    let mailbox = from_person::mailbox_for_missing_session(engine, cx, incoming)?;
+    let incoming = &IncomingMail { to: mailbox.as_ref().unwrap_or(incoming.to), ..*incoming };
     let id = &incoming.envelope.id;
     let mut is_prompt = false;
     if approvers::is_typed_on_approver(&engine.rules(cx), incoming.envelope, incoming.payload)? {
@@ -267,7 +282,7 @@ fn receive_mail(
         }
     }
 
-    match admit(engine, cx, incoming, ArrivalBasis::New)? {
+    let result = match admit(engine, cx, incoming, ArrivalBasis::New)? {
         Ok(admitted) => {
             let worker = is_prompt.then(|| admitted.session.clone());
             store_in_inbox(engine, cx, incoming, admitted, None)?;
@@ -277,10 +292,14 @@ fn receive_mail(
             {
                 receipts::advance_item_stage(engine, cx, &worker, &item, ReceiptStage::Read)?;
             }
-            Ok(Ok(()))
+            Ok(())
         }
-        Err(denial) => hold_or_refuse(engine, cx, incoming, denial),
+        Err(denial) => hold_or_refuse(engine, cx, incoming, denial)?,
+    };
+    if result.is_ok() {
+        from_person::record_arrival(engine, cx, incoming)?;
     }
+    Ok(result)
 }
 
 /// Asks for a permit, and then checks the limits, in the order of §8.3. Stores no part of the mail.
@@ -380,7 +399,15 @@ pub(super) fn store_in_inbox(
     let sender = incoming.sender(&engine.realm)?;
     let is_person = engine.rules(cx).is_terminal(&sender.machine, incoming.from)?;
     let message = &payload.message;
-    let reply_to = incoming.reply_to();
+    let lifetime = MailLifetime::of(envelope, incoming.from, incoming.to, incoming.raw);
+
+    // A reply counts against the copy that its sender got. Clients see the id of the whole message.
+    let answered = match incoming.reply_to() {
+        Some(id) => mail_copies::sent_to(cx.tx, &id, &sender.machine)?,
+        None => None,
+    };
+    let reply_to = answered.as_ref().map(|copy| copy.id).or(incoming.reply_to());
+    let shown_reply_to = answered.and_then(|copy| copy.first_copy).or(reply_to);
 
     // Derive the sender's relation to the recipient only from this device's own rows, so that
     // nothing a sender writes can claim one.
@@ -429,9 +456,9 @@ pub(super) fn store_in_inbox(
         chain,
         stage: Stage::Delivered,
         bytes: admitted.json.len() as u64,
-        ts: envelope.ts,
+        ts: lifetime.written_at,
         arrived_at: cx.wall(),
-        exp: envelope.exp,
+        exp: lifetime.expires_at,
         task_ended: None,
         state: ItemState::default(),
     };
@@ -445,19 +472,18 @@ pub(super) fn store_in_inbox(
         row.require_reply.get_or_insert(false);
     }
 
-    if is_from_guest {
-        // Do not store the wake hint. It would start a peer turn, which can access everything that
-        // belongs to the sender's person, and for a guest that is this device's own person.
-        inbox::insert(cx.tx, &admitted, &InboxRow { wake_hint: false, ..row.clone() })?;
-    } else {
-        inbox::insert(cx.tx, &admitted, &row)?;
-    }
+    // A guest's wake hint is not stored. It would start a peer turn, which can access everything that
+    // belongs to the sender's person, and for a guest that is this device's own person.
+    let wake_hint = row.wake_hint && !is_from_guest;
+    let stored = InboxRow { wake_hint, reply_to: shown_reply_to, ..row.clone() };
+    inbox::insert(cx.tx, &admitted, &stored)?;
     if is_awaited {
         inbox::apply(cx.tx, &row.id, ItemEvent::Awaited)?;
     }
     if let Some(right) = &admitted.reply_right {
         follow_ups::use_reply_right(cx.tx, &row, right)?;
     }
+    row.reply_to = shown_reply_to;
     if class != ConsentClass::Own {
         row.state = inbox::by_id(cx.tx, &row.id)?.ok_or(StoreError::Other)?.state;
     }

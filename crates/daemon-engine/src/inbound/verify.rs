@@ -501,7 +501,8 @@ fn refuse(
 }
 
 fn seen_before(cx: &TurnContext<'_, '_>, checked: &Checked) -> Result<bool, StoreError> {
-    seen::has(cx.tx, &checked.envelope().from.device, &checked.envelope().id)
+    let envelope = checked.envelope();
+    seen::covers(cx.tx, &envelope.from.device, &envelope.id, envelope.ts)
 }
 
 fn mark_seen(cx: &mut TurnContext<'_, '_>, checked: &Checked) -> Result<(), StoreError> {

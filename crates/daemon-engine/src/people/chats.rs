@@ -6,6 +6,7 @@
 
 mod changes;
 mod channels;
+pub(crate) mod closing;
 pub(crate) mod deletion;
 mod delivery;
 mod fold;

@@ -11,6 +11,7 @@ pub(crate) mod approval;
 pub(crate) mod cards;
 pub(crate) mod grants;
 pub(crate) mod holds;
+pub(crate) mod lifetime;
 pub(crate) mod names;
 pub(crate) mod outgoing;
 mod previews;

@@ -110,6 +110,7 @@ pub(crate) fn run(
 
     mail::keep_unsent_chats_here(engine, cx)?;
     unconfirmed::clear(cx.tx)?;
+    crate::store::renewals::clear(cx.tx)?;
     turn_off_access(engine, cx, Some(stored.unwrap_or(&OfferKeys::new())))
 }
 

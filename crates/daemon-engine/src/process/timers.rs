@@ -182,6 +182,7 @@ fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(),
     outbox::expire(engine, cx)?;
     holds::expire(engine, cx)?;
     grants::warn_expiring_trust(engine, cx)?;
+    crate::resending::renewal::run_due(engine, cx)?;
     stages::expire(engine, cx)?;
     executor::resend::on_update_expired(engine, cx)?;
     resend_missed::resend(engine, cx)?;

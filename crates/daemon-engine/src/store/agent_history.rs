@@ -61,7 +61,7 @@ const ENTRIES: [&str; 3] = [
        WHERE session_id = ?1 AND from_person || '/' || from_agent = ?2 || '/' || ?3 AND kind = 'message'",
     "SELECT 'sent' AS source, id, NULL AS task, ts AS at FROM sent
        WHERE session_id = ?1 AND to_person || '/' || to_agent = ?2 || '/' || ?3 AND type = 'message'
-         AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)",
+         AND (first_copy IS NULL OR first_copy = id) AND NOT EXISTS (SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND request_id = sent.id)",
     "SELECT role AS source, request_id AS id, id AS task, created_at AS at FROM tasks
        WHERE session_id = ?1 AND peer_person = ?2 AND peer_agent = ?3",
 ];

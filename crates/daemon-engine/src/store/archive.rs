@@ -202,7 +202,8 @@ fn cursors_in_table(
 /// Selects agents' sent mail. Task updates are not messages, and chat messages are stored in
 /// `lines`.
 const SENT_BY_AGENTS: &str =
-    "type = 'message' AND to_agent IS NOT NULL AND session_name IS NOT NULL AND ?8 IS NULL";
+    "type = 'message' AND to_agent IS NOT NULL AND session_name IS NOT NULL AND ?8 IS NULL
+     AND (first_copy IS NULL OR first_copy = sent.id)";
 /// Selects the other person of a direct message. NULL for a channel message.
 const DM_PERSON: &str = "CASE room_kind WHEN 'dm' THEN room_id END";
 /// Selects the other person's agent that wrote a chat message.

@@ -21,6 +21,7 @@ pub(crate) fn expects_reply(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool,
 }
 
 /// Uses up the wake that a session's message to `from` earned. Returns whether there was one.
+/// The person's mailbox may get the answer in place of any agent.
 pub(crate) fn take_reply(
     tx: &mut StoreTx<'_>,
     agent: &SessionName,
@@ -28,7 +29,7 @@ pub(crate) fn take_reply(
     sent: &Ulid,
     is_automatic: bool,
 ) -> Result<bool, StoreError> {
-    let sql = "UPDATE sent SET wakes = ?4 WHERE id = ?1 AND session_name = ?2 AND to_device = ?3 AND wakes > ?4";
+    let sql = "UPDATE sent SET wakes = ?4 WHERE id = ?1 AND (session_name = ?2 OR ?2 = 'cli') AND to_device = ?3 AND wakes > ?4";
     Ok(tx.execute(sql, params![sent.as_str(), agent.as_str(), from.as_str(), is_automatic])? > 0)
 }
 

@@ -7,6 +7,7 @@ use messaging_ipc::deletion::{FoundKind, FoundMessage};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
+use super::mail_copies::IS_FIRST;
 use super::{kv, sent};
 
 const MAX_FOUND: usize = 10;
@@ -21,7 +22,7 @@ pub(crate) fn find(view: &StoreReader<'_>, suffix: &str) -> Result<Vec<FoundMess
         (FoundKind::Chat, "lines", "text", "TRUE"),
         (FoundKind::Chat, "copied_lines", "text", "TRUE"),
         (FoundKind::Mail, "inbox", "preview", "task_id IS NULL"),
-        (FoundKind::Mail, "sent", sent_text, "task_id IS NULL"),
+        (FoundKind::Mail, "sent", sent_text, &format!("task_id IS NULL AND {IS_FIRST}")),
         (FoundKind::Task, "inbox", "preview", "task_id IS NOT NULL"),
         (FoundKind::Task, "sent", sent_text, "task_id IS NOT NULL AND type = 'message'"),
         (FoundKind::Task, "tasks", "title", "TRUE"),
@@ -75,6 +76,7 @@ pub(crate) fn erase_sent_text(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Sto
         &[
             "DELETE FROM sent_text_found WHERE rowid = (SELECT rowid FROM sent_text WHERE id = ?1)",
             "DELETE FROM sent_text WHERE id = ?1",
+            "DELETE FROM renewals WHERE id = ?1",
             "DELETE FROM judging WHERE id = ?1",
             "DELETE FROM held WHERE id = ?1",
             "DELETE FROM notices WHERE id = 'r_' || ?1",

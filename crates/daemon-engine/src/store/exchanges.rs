@@ -10,7 +10,7 @@ use super::columns::ColumnReader;
 use super::guard_rule::{IS_GUARDED, MAY_WAKE};
 use super::inbox::{self, COLUMNS, InboxRow};
 use super::reminders::AnswerDelayReason;
-use super::sent::{self, SentRow};
+use super::sent::SentRow;
 use super::sessions::SessionId;
 use super::stalled::OPEN;
 use super::waiting_mail::WITHHELD_TASKS;
@@ -109,9 +109,9 @@ pub(crate) fn open_requests(
 
 /// Lists the sent messages whose exchanges may be open, oldest first. An outcome is listed for a week after its request expired.
 /// An ended worker's result is left out, because it waits in the list of workers.
-pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<SentRow>, StoreError> {
+pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<Ulid>, StoreError> {
     let sql = format!(
-        "SELECT {} FROM sent WHERE id IN (
+        "SELECT DISTINCT coalesce(first_copy, id) FROM sent WHERE id IN (
            SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = 'held' OR outcome_unread)
              AND exp > ?2 AND (outcome_unread OR (exp > ?1 AND task_id IS NULL AND (asks OR NOT was_approved)))
              AND (stage IN ('rejected', 'expired') OR NOT EXISTS (SELECT 1 FROM workers JOIN tasks ON tasks.id = workers.task
@@ -121,10 +121,11 @@ pub(crate) fn sent_requests(view: &StoreReader<'_>, now: Ms) -> Result<Vec<SentR
            UNION SELECT reply_to FROM inbox INDEXED BY inbox_session
              WHERE session_id IN (SELECT id FROM sessions WHERE closed_at IS NULL) AND stage = 'delivered' AND awaited AND exp > ?1
                AND EXISTS (SELECT 1 FROM sent WHERE sent.id = inbox.reply_to AND asks))
-         ORDER BY ts, id",
-        sent::COLUMNS
+         ORDER BY ts, id"
     );
-    view.rows(&sql, params![now.as_i64(), now.minus(TTL_MS).as_i64()], sent::read)
+    view.rows(&sql, params![now.as_i64(), now.minus(TTL_MS).as_i64()], |row| {
+        ColumnReader::of(row).parse_text()
+    })
 }
 
 /// Returns the latest reply to a sent message.
@@ -173,4 +174,10 @@ pub(crate) fn is_outcome_unread(
 ) -> Result<bool, StoreError> {
     let sql = "SELECT outcome_unread FROM sent WHERE id = ?1";
     Ok(view.row(sql, params![request.as_str()], |row| ColumnReader::of(row).flag())? == Some(true))
+}
+
+/// Whether the person has read an agent's item themselves.
+pub(crate) fn was_shown_to_person(view: &StoreReader<'_>, item: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND shown_to_person";
+    Ok(view.row(sql, [item.as_str()], |_| Ok(()))?.is_some())
 }

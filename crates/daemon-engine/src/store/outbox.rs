@@ -397,7 +397,8 @@ pub(crate) fn deferrals(
 ) -> Result<Vec<Option<(Code, Ms)>>, StoreError> {
     let sql = "SELECT b.code, b.next_at FROM outbox AS o LEFT JOIN outbox AS b ON b.seq = (
                  SELECT min(seq) FROM outbox WHERE to_device = o.to_device AND seq <= o.seq AND next_at > ?2)
-               WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1)";
+               WHERE o.id IN (SELECT ?1 UNION ALL SELECT envelope_id FROM line_copies WHERE line_id = ?1
+                 UNION ALL SELECT id FROM sent WHERE first_copy = ?1)";
     view.rows(sql, params![id.as_str(), now.as_i64()], |row| {
         let mut columns = ColumnReader::of(row);
         Ok(columns.variant_or_none(Code::parse)?.zip(columns.ms_or_none()?))

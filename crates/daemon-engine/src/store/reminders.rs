@@ -53,7 +53,7 @@ pub(crate) fn is_awaiting_others(
            AND (state IN ('TASK_STATE_SUBMITTED', 'TASK_STATE_WORKING')
              OR id IN (SELECT id FROM news WHERE session_id = ?1 AND NOT offered))
          UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS NULL
-           AND (stage NOT IN ('replied', 'rejected', 'expired')
+           AND (stage NOT IN ('replied', 'rejected', 'expired') AND (first_copy IS NULL OR wakes > 0)
              OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))",
         params![session.0, since.as_i64()],
         |_| Ok(()),

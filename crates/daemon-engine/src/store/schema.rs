@@ -2,12 +2,14 @@
 //! Spec: §8.8
 
 mod baseline;
+mod mail_between_people;
 mod rights;
 
 use messaging_store::{
     MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout, StorePageConfig,
 };
 
+use self::mail_between_people::SCHEMA_13;
 use self::rights::SCHEMA_12;
 
 /// The layout of `messaging.db`.
@@ -18,13 +20,13 @@ pub const LAYOUT: StoreLayout = StoreLayout {
     records: "kv",
     schema_at: SchemaVersionLocation::Record,
     generation: 2,
-    schema: 12,
+    schema: 13,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: baseline::BASELINE,
     migrations: &[
         SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9, SCHEMA_10,
-        SCHEMA_11, SCHEMA_12,
+        SCHEMA_11, SCHEMA_12, SCHEMA_13,
     ],
     ignored: &[],
     pages: StorePageConfig::SMALL,
@@ -487,7 +489,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_12", store.dump_schema().unwrap());
+        insta::assert_snapshot!("store_schema_13", store.dump_schema().unwrap());
     }
 
     #[test]
@@ -538,7 +540,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "12")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "13")]
         );
     }
 }

@@ -19,6 +19,18 @@ pub(crate) fn has(
     Ok(row.is_some())
 }
 
+/// Whether an envelope with this date was already processed. A renewal has the id of one that had expired by then.
+pub(crate) fn covers(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+    id: &Ulid,
+    sent_at: Ms,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM seen WHERE device = ?1 AND id = ?2 AND until >= ?3";
+    let row = view.row(sql, params![device.as_str(), id.as_str(), sent_at.as_i64()], |_| Ok(()))?;
+    Ok(row.is_some())
+}
+
 /// Marks the envelope as processed until `until`.
 pub(crate) fn mark(
     tx: &mut StoreTx<'_>,
@@ -27,8 +39,8 @@ pub(crate) fn mark(
     until: Ms,
 ) -> Result<(), StoreError> {
     tx.execute(
-        "INSERT INTO seen (device, id, until) VALUES (?1, ?2, ?3) ON CONFLICT (device, id) DO \
-         NOTHING",
+        "INSERT INTO seen (device, id, until) VALUES (?1, ?2, ?3)
+         ON CONFLICT (device, id) DO UPDATE SET until = max(until, ?3)",
         params![device.as_str(), id.as_str(), until.as_i64()],
     )?;
     Ok(())

@@ -12,6 +12,7 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 
 use super::columns::{ColumnReader, ColumnResult};
+use super::mail_copies;
 use super::sessions::SessionId;
 
 /// A delivery stage that was reached, and when.
@@ -45,11 +46,13 @@ pub(crate) struct SentRow {
     pub(crate) history: Vec<StageChange>,
     pub(crate) ts: Ms,
     pub(crate) exp: Ms,
+    /// The id by which clients know the message, if several devices got a copy of it.
+    pub(crate) first_copy: Option<Ulid>,
 }
 
 pub(super) const COLUMNS: &str =
     "id, session_id, session_name, to_person, to_device, to_label, to_agent, type, message_id,
-  context_id, task_id, reply_to, stage, code, history, ts, exp";
+  context_id, task_id, reply_to, stage, code, history, ts, exp, first_copy";
 
 pub(super) fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
     let mut columns = ColumnReader::of(row);
@@ -71,6 +74,7 @@ pub(super) fn read(row: &Row<'_>) -> ColumnResult<SentRow> {
         history: columns.json()?,
         ts: columns.ms()?,
         exp: columns.ms()?,
+        first_copy: columns.parse_text_or_none()?,
     })
 }
 
@@ -285,10 +289,11 @@ pub(crate) fn page(
         Some((at, id)) => (at.as_i64(), Some(id.as_str())),
         None => (i64::MAX, None),
     };
+    let is_furthest = mail_copies::is_furthest_sql();
     // A cursor whose message was deleted still works by its timestamp.
     view.rows(
         &format!(
-            "SELECT {COLUMNS} FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent IS NOT NULL
+            "SELECT {COLUMNS} FROM sent WHERE session_id = ?1 AND type = 'message' AND to_agent IS NOT NULL AND {is_furthest}
                AND (?2 = 0 OR (stage IN ('handed_to_agent', 'read') AND (task_id IS NULL OR EXISTS (
                  SELECT 1 FROM tasks WHERE tasks.id = sent.task_id AND role = 'requester' AND touched_at < sent.ts
                    AND state NOT IN
@@ -297,7 +302,7 @@ pub(crate) fn page(
              ORDER BY ts DESC, rowid DESC LIMIT ?5"
         ),
         params![session.0, unanswered, at, id, i64::try_from(limit).unwrap_or(i64::MAX)],
-        read,
+        |row| read(row).map(|copy| SentRow { id: copy.first_copy.unwrap_or(copy.id), ..copy }),
     )
 }
 
@@ -334,9 +339,9 @@ pub(crate) fn was_approved(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
 }
 
 /// Selects what was sent after a row of `unconfirmed`, and what that must not follow: a message to
-/// the same agent, the cancel of its task, or a later status.
+/// the same agent, the cancel of its task, or a later status. Mail for a person may arrive in any order.
 const LATER: &str = "SELECT 1 FROM sent AS first JOIN sent AS later ON later.rowid > first.rowid AND later.to_device = first.to_device
-               WHERE first.id = unconfirmed.envelope_id AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
+               WHERE first.id = unconfirmed.envelope_id AND first.id NOT IN (SELECT id FROM renewals) AND (later.to_agent = first.to_agent OR (later.task_id = first.task_id
                  AND (later.type = 'task.cancel' OR (later.type = 'task.status' AND first.type = later.type))))";
 
 /// Whether an unconfirmed envelope must not be sent again, because of a later one.
@@ -364,6 +369,7 @@ pub(super) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> 
            AND kind = 'sealed' AND EXISTS ({LATER} AND later.id = ?1)"
     );
     tx.execute(&sql, params![id.as_str()])?;
+    super::renewals::delete(tx, id)?;
     tx.execute("DELETE FROM sent WHERE id = ?1", params![id.as_str()]).map(drop)
 }
 

@@ -19,7 +19,8 @@ pub(super) const OPEN: &str = "state NOT IN
 
 /// Selects the queued envelopes, each with its message. A chat message has an envelope for each device,
 /// and those for its author's own devices count only if it has no other recipient.
-const UNSENT: &str = "SELECT coalesce(line_id, outbox.id) AS message, to_person, created_at, outbox.code
+const UNSENT: &str = "SELECT coalesce(line_id, (SELECT first_copy FROM sent WHERE sent.id = outbox.id), outbox.id) AS message,
+    to_person, created_at, outbox.code
   FROM outbox LEFT JOIN line_copies ON envelope_id = outbox.id
   WHERE outbox.id IN (SELECT id FROM sent) OR (line_id IS NOT NULL AND NOT EXISTS
     (SELECT 1 FROM lines WHERE lines.id = line_id AND lines.person = to_person AND lines.state IS NOT NULL))";

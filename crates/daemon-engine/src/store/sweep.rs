@@ -78,6 +78,11 @@ pub(crate) fn run(
             now,
         ),
         (
+            "DELETE FROM arrived_mail WHERE (id, person) IN (SELECT id, person FROM arrived_mail \
+             WHERE until <= ?1 LIMIT ?2)",
+            now,
+        ),
+        (
             "DELETE FROM request_approvals WHERE rowid IN (
                SELECT rowid FROM request_approvals WHERE at <= ?1 LIMIT ?2)",
             cutoff_for_days(APPROVAL_DAYS),

@@ -36,8 +36,8 @@ pub(crate) fn set_answer(
 /// Lists the devices that were asked to withdraw a message.
 pub(crate) fn list(view: &StoreReader<'_>, id: &Ulid) -> Result<Vec<DeviceWithdrawal>, StoreError> {
     let sql = "SELECT confirmed, EXISTS (SELECT 1 FROM unconfirmed WHERE unconfirmed.device = withdrawals.device
-                   AND kind = 'change' AND content ->> '$.conv.message' = ?1), code, person, device, label
-               FROM withdrawals WHERE id = ?1 ORDER BY person, label";
+                   AND kind = 'change' AND content ->> '$.conv.message' = withdrawals.id), code, person, device, label
+               FROM withdrawals WHERE id IN (SELECT ?1 UNION ALL SELECT id FROM sent WHERE first_copy = ?1) ORDER BY person, label";
     view.rows(sql, params![id.as_str()], |row| {
         let mut columns = ColumnReader::of(row);
         let is_confirmed = columns.flag()?;

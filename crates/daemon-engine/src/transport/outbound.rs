@@ -83,6 +83,13 @@ pub(crate) struct PreparedMail {
     sealed: SealedOutboxEnvelope,
 }
 
+impl PreparedMail {
+    /// Leaves out the text, which is stored with the message's first copy.
+    pub(crate) fn without_stored_text(self) -> Self {
+        Self { copy: None, ..self }
+    }
+}
+
 /// Seals mail; nothing is written.
 ///
 /// Errors: `no_identity`, `not_member`; `no_recipients` or `unknown_device` for a device that is not current; `invalid_request`,
@@ -219,6 +226,7 @@ pub(crate) fn queue_task_update(
         history: vec![Stepped { stage, code: None, at: cx.wall() }],
         ts: sealed.ts,
         exp: sealed.exp,
+        first_copy: None,
     };
     sent::insert(cx.tx, &row)?;
     queue(engine, cx, &sealed)
@@ -260,6 +268,7 @@ fn build_sent_row(
         history: vec![Stepped { stage, code, at: ts }],
         ts,
         exp,
+        first_copy: None,
     }
 }
 

@@ -31,7 +31,7 @@ use crate::membership::key_directory;
 use crate::people::chats;
 use crate::store::outbox::{self, OutboxFilter, OutboxRow};
 use crate::store::unconfirmed::UnconfirmedKind;
-use crate::store::{judging, unconfirmed};
+use crate::store::{judging, renewals, unconfirmed};
 use crate::transport::link::{self, RelayLink};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -326,7 +326,20 @@ pub(crate) fn mark_relayed(
     engine.outbox.in_flight.remove(id);
     engine.outbox.changed = true;
     engine.outbox.delays.0.remove(&row.to_device);
+    schedule_renewal(cx, &row)?;
     finalize_row(engine, cx, &row, Stage::Relayed, None)
+}
+
+/// Keeps the payload of mail that is renewed, before its row goes. Returns whether it is such mail.
+fn schedule_renewal(cx: &mut TurnContext<'_, '_>, row: &OutboxRow) -> Result<bool, StoreError> {
+    if !renewals::may_renew(cx.tx, &row.id)? {
+        return Ok(false);
+    }
+    let Some((_, payload)) = open_queued(cx.tx, &row.id)? else { return Ok(false) };
+
+    // By then the relay and the recipient have forgotten the id, even if their clocks differ.
+    let due = row.exp.plus(3 * CLOCK_SKEW_MS);
+    renewals::schedule(cx.tx, &row.id, &payload, due).map(|()| true)
 }
 
 /// Handles the relay's temporary or permanent rejection of an envelope. Spec: §7
@@ -393,6 +406,7 @@ pub(crate) fn on_nack(
             link::sync_for_outbox(engine, cx);
             Ok(())
         }
+        Code::Expired if schedule_renewal(cx, &row)? => withdraw(&mut engine.outbox, cx, &id),
         code => finalize_row(engine, cx, &row, Stage::Rejected, Some(code)),
     }
 }
@@ -428,7 +442,11 @@ pub(crate) fn expire(
         engine.outbox.in_flight.remove(&row.id);
         engine.outbox.changed = true;
         cx.log(LogEvent::OutboxExpired { id: row.id });
-        finalize_row(engine, cx, &row, Stage::Expired, None)?;
+        if schedule_renewal(cx, &row)? {
+            withdraw(&mut engine.outbox, cx, &row.id)?;
+        } else {
+            finalize_row(engine, cx, &row, Stage::Expired, None)?;
+        }
     }
     Ok(())
 }

@@ -15,6 +15,7 @@ use crate::agents::news::pending_delivery;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
+use crate::store::arrived_mail;
 use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::SessionRow;
 use crate::transport::outbound::{self, UnsealedEnvelope};
@@ -76,6 +77,10 @@ pub(crate) fn send(
         return Ok(());
     }
     let Some(member) = engine.realm.device(to) else { return Ok(()) };
+    if let Some(code) = receipt.code {
+        arrived_mail::set_refusal(cx.tx, &receipt.reference, &member.person, code)?;
+    }
+
     let target = EnvelopeRecipient::of(member, None);
     let Ok(payload) = jcs::to_value(receipt) else { return Ok(()) };
     let unsealed = UnsealedEnvelope {

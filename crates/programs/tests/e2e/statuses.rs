@@ -336,7 +336,7 @@ fn messagingd_also_runs_as_the_command_line() {
 fn each_program_prints_its_name_and_version() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 12, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 13, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = TestChildProcess::command(executable(), name);
         command.arg("--version");

@@ -24,7 +24,7 @@ use crate::store::sent::{self, SentRow};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::stalled::STUCK_MS;
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{awaited, exchanges, held, news, sent_text, workers};
+use crate::store::{awaited, exchanges, held, mail_copies, news, sent_text, workers};
 use crate::turn::ctx::TurnContext;
 
 /// A sent request, with what has come back for it.
@@ -41,7 +41,8 @@ pub(super) fn list(
     cx: &TurnContext<'_, '_>,
 ) -> Result<Vec<OpenExchange>, StoreError> {
     let mut exchanges = Vec::new();
-    for message in exchanges::sent_requests(cx.tx, cx.wall())? {
+    for id in exchanges::sent_requests(cx.tx, cx.wall())? {
+        let Some(message) = mail_copies::message(cx.tx, &id)? else { continue };
         let Some(request) = SentRequest::load(cx.tx, message)? else { continue };
         let Some(state) = request.state(engine, cx)? else { continue };
         exchanges.push(request.into_exchange(cx.tx, state)?);
@@ -141,10 +142,20 @@ impl SentRequest {
             }
             (None, Some(reply)) => match announced_delay(cx.tx, message)? {
                 // A question back opens an exchange of its own.
-                None => returned(
-                    ExchangeState::Answered,
-                    reply.require_reply.is_none() && inbox::is_unseen(cx.tx, &reply.id)?,
-                ),
+                None if reply.require_reply.is_some() || !inbox::is_unseen(cx.tx, &reply.id)? => {
+                    None
+                }
+                // A closed window would keep the answer from its person until it is opened again.
+                None if asker == AgentCondition::Closed
+                    && !engine.is_this_device(&reply.from_device)
+                    && !exchanges::was_shown_to_person(cx.tx, &reply.id)? =>
+                {
+                    Some(ExchangeProgress::Returned(
+                        AgentCondition::Person,
+                        ExchangeState::Answered,
+                    ))
+                }
+                None => returned(ExchangeState::Answered, true),
                 delay => on_its_way(engine, cx.tx, message, delay, cx.wall())?,
             },
             // The reply was deleted.

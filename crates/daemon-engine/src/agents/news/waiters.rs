@@ -20,9 +20,10 @@ use crate::agents::unapproved;
 use crate::agents::windows::{self, WindowAbilities};
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;
+use crate::store::mail_copies;
 use crate::store::news::{self, NewsRowKind};
 use crate::store::sessions::{self, SessionId};
-use crate::store::{awaited, inbox, sent};
+use crate::store::{awaited, inbox};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
@@ -346,7 +347,7 @@ fn other_waking_persons(
                 (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
             }
             _ => {
-                let Some(sent_row) = sent::get(cx.tx, &row.id)? else { continue };
+                let Some(sent_row) = mail_copies::message(cx.tx, &row.id)? else { continue };
                 // What a guarded turn sent must not start a later turn.
                 if row.kind != NewsRowKind::Undelivered
                     || !crate::store::guard::was_sent_unguarded(cx.tx, &row.id)?

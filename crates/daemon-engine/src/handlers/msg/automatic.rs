@@ -131,8 +131,11 @@ pub(in crate::handlers) fn send_reply(
     let sent_row = outbound::send(engine, cx, prepared_mail)?;
     // The agent did not write this reply, so it is not notified of a rejection.
     news::forget_sent(cx.tx, &sent_row)?;
+    if session.is_cli() || kind == ReplyKind::Person {
+        super::to_person::renew_if_for_person(engine, cx, &sent_row)?;
+    }
     if is_answer {
-        super::ask_judge(engine, cx, &draft, sent_row.id, &full_address)?;
+        super::ask_judge(engine, cx, &draft, &sent_row, &full_address)?;
     } else {
         reminders::set_automatic(cx.tx, &sent_row.id)?;
     }

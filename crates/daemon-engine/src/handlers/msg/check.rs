@@ -9,7 +9,7 @@ use messaging_ipc::params::msg::Check;
 use messaging_ipc::results::Done;
 
 use super::reply_target::RepliedToMessage;
-use super::{MessageTaskRelation, prepare_own, resolve_recipient};
+use super::{MessageTaskRelation, prepare_own, resolve_recipient, to_person};
 use crate::access::outgoing::{MailPurpose, OutgoingContent};
 use crate::clients::causal_budget::{self, CausalLinks};
 use crate::engine::DaemonEngine;
@@ -34,10 +34,11 @@ pub(in crate::handlers) fn check(
         let address = Address::parse(address.as_str())?;
         key_directory::check_records_fresh(engine, cx, [&address.person])?;
         prepare_own(engine, cx, &address, false)?;
+        let mailbox = to_person::mailboxes(engine, cx, &address)?.into_iter().next();
         let (to, _) = resolve_recipient(
             engine,
             cx,
-            (&address, None),
+            (&address, mailbox),
             &MessageTaskRelation::Nothing,
             false,
             None,

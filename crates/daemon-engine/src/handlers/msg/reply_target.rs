@@ -9,8 +9,9 @@ use crate::engine::DaemonEngine;
 use crate::handlers::invalid_field_error;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
+use crate::store::mail_copies;
 use crate::store::sessions::SessionRow;
-use crate::store::{guard, inbox, sent};
+use crate::store::{guard, inbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// An item of a session's inbox, or an envelope that the session sent.
@@ -37,7 +38,9 @@ impl RepliedToMessage {
             return Ok(Some(Self { context: item.context_id, peer }));
         }
         super::super::inbox::check_not_taken_away(cx.tx, session, id)?;
-        let Some(row) = sent::get(cx.tx, id)?.filter(|row| row.session == Some(session.id)) else {
+        let Some(row) =
+            mail_copies::message(cx.tx, id)?.filter(|row| row.session == Some(session.id))
+        else {
             return Err(CallError::refused(
                 Code::NotFound,
                 "replyTo matches no message in this session",

@@ -16,6 +16,7 @@ use messaging_store::StoreError;
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::lifetime::MailLifetime;
 use crate::agents::stages;
 use crate::agents::tasks::executor;
 use crate::engine::DaemonEngine;
@@ -109,7 +110,7 @@ pub(crate) fn build_held_row(asked: &RequestToApprove<'_>, at: Ms) -> HeldReques
         task: asked.message.message.task_id,
         shown: Some(summarize(asked)),
         at,
-        exp: envelope.exp,
+        exp: MailLifetime::of(envelope, asked.from, asked.to, asked.payload).expires_at,
         judged_in: None,
     }
 }

@@ -50,6 +50,8 @@ pub(crate) enum ItemEvent<'a> {
     Withheld(HoldCause, Ms),
     /// It no longer waits for the person.
     Released,
+    /// The person has read it in place of its agent, for whom it stays unread.
+    ShownToPerson,
     /// The person was notified that it needs approval.
     Notified,
     /// The guard has stopped this call for it.
@@ -163,6 +165,7 @@ pub(crate) fn apply(
             params![id, json!(cause).to_string(), until.as_i64()],
         ),
         ItemEvent::Released => tx.execute(&set("withheld = NULL"), [id]),
+        ItemEvent::ShownToPerson => tx.execute(&set("shown_to_person = 1"), [id]),
         ItemEvent::Notified => tx.execute(&set("notified = 1"), [id]),
         ItemEvent::CallStopped(call) => tx.execute(&set("denied = ?2"), [id, call]),
         ItemEvent::CallAnswered(at) => {

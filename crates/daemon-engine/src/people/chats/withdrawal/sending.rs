@@ -22,7 +22,7 @@ use crate::store::lines::ChatMessageRow;
 use crate::store::rooms::RoomKey;
 use crate::store::sent::{self, SentRow};
 use crate::store::unconfirmed::{UnconfirmedKind, UnconfirmedRow};
-use crate::store::{channels, copies, withdrawals};
+use crate::store::{channels, copies, mail_copies, withdrawals};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Replaces the person's chat message with a note, and asks its readers' devices to do the same.
@@ -83,29 +83,60 @@ fn readers(view: &StoreReader<'_>, row: &ChatMessageRow) -> Result<BTreeSet<Pers
     Ok(persons.into_iter().chain([row.person.clone()]).collect())
 }
 
-/// Takes back mail. If an agent is known to have seen it, this only records that it is too late.
+/// Takes back mail from each device that was sent it.
+///
+/// Errors: `invalid_state` if all have refused it.
 pub(crate) fn withdraw_mail(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     me: &RealmDevice,
-    mail: &SentRow,
+    id: &Ulid,
 ) -> CallResult<()> {
-    // The removed device cannot be asked, but the person must learn that it has the text.
-    if mail.code == Some(engine.realm.unknown_device_code())
-        && mail.history.iter().any(|change| change.stage == Stage::Held)
-    {
-        withdrawals::insert(cx.tx, &mail.id, &mail.to_device, &mail.to_person, &mail.to_label)?;
-        return Ok(mail_deletion::erase_sent_text(engine, cx, mail)?);
-    }
-    if mail.stage == Stage::Rejected {
+    let mut copies = mail_copies::list(cx.tx, id)?;
+    copies
+        .retain(|copy| copy.stage != Stage::Rejected || is_on_removed_device(&engine.realm, copy));
+    if copies.is_empty() {
         return Err(CallError::refused(
             Code::InvalidState,
             "this message was refused, so there is nothing to withdraw",
         ));
     }
 
+    // The text is stored with the first copy, which may have been refused.
+    let is_unseen = !copies.iter().any(was_seen);
+    for copy in &copies {
+        withdraw_copy(engine, cx, me, copy)?;
+    }
+    if is_unseen && let Some(first) = sent::get(cx.tx, id)?.filter(|row| row.first_copy.is_some()) {
+        mail_deletion::erase_sent_text(engine, cx, &first)?;
+    }
+    Ok(())
+}
+
+fn is_on_removed_device(realm: &RealmState, mail: &SentRow) -> bool {
+    mail.code == Some(realm.unknown_device_code())
+        && mail.history.iter().any(|change| change.stage == Stage::Held)
+}
+
+fn was_seen(mail: &SentRow) -> bool {
+    matches!(mail.stage, Stage::HandedToAgent | Stage::Read | Stage::Replied)
+}
+
+/// Takes back one envelope. If an agent is known to have seen it, this only records that it is too late.
+fn withdraw_copy(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    me: &RealmDevice,
+    mail: &SentRow,
+) -> CallResult<()> {
+    // The removed device cannot be asked, but the person must learn that it has the text.
+    if is_on_removed_device(&engine.realm, mail) {
+        withdrawals::insert(cx.tx, &mail.id, &mail.to_device, &mail.to_person, &mail.to_label)?;
+        return Ok(mail_deletion::erase_sent_text(engine, cx, mail)?);
+    }
+
     let id = &mail.id;
-    let was_seen = matches!(mail.stage, Stage::HandedToAgent | Stage::Read | Stage::Replied);
+    let was_seen = was_seen(mail);
     let never_left = engine.outbox.never_sent.contains(id);
     if was_seen || never_left || mail.to_device == me.machine {
         let refusal = if was_seen {

@@ -24,6 +24,7 @@ mod idle_keepers;
 pub(crate) mod key_directory;
 mod link;
 mod mail;
+mod mail_between_people;
 mod moves;
 mod names;
 mod news;

@@ -3,6 +3,7 @@
 //! Spec: §11 "Activity and approvals"
 
 mod agents;
+pub mod reviews;
 
 use std::collections::{BTreeMap, BTreeSet};
 

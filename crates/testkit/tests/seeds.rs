@@ -231,6 +231,13 @@ fn every_open_exchange_is_in_one_list_and_its_step_moves_it_on() {
 }
 
 #[test]
+fn questions_between_people_outlast_absences_and_reach_each_device() {
+    let reports = run(0..6, |seed| messaging_testkit::exchanges::reviews::run(seed, None));
+    let failed = violations(reports.iter());
+    assert!(failed.is_empty(), "{failed}again: simulate --exchanges --seed N --trace");
+}
+
+#[test]
 fn a_team_outlives_each_incident_of_its_host() {
     let reports = run(0..10, |seed| hosting::run(seed, None));
     let failed = violations(reports.iter());

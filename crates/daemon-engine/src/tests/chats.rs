@@ -115,7 +115,7 @@ fn found(bench: &mut DaemonEngineFixture, at: usize, name: &str, persons: &[&str
 }
 
 /// Builds a chat message's payload, with an id derived from `n`.
-fn line(n: u64, text: &str) -> Value {
+pub(super) fn line(n: u64, text: &str) -> Value {
     json!({"kind": "message", "message": {
         "messageId": id(n), "role": "ROLE_USER", "parts": [{"text": text}]}})
 }

@@ -7,7 +7,7 @@
 //!
 //! With `--towns`, every seed simulates a group of persons and their key directory. With
 //! `--directory`, the daemons use a key directory. With `--access`, rules change while messages wait.
-//! With `--delivery`, people are away for weeks. With `--exchanges`, questions and tasks wait for passive people.
+//! With `--delivery`, people are away for weeks. With `--exchanges`, questions and tasks wait for people who are passive or away.
 //! With `--stories`, a person allows and denies requests while their agent works.
 //! With `--hosting`, the laptop that hosts a team sleeps, is restored, copied or replaced.
 //! `--threads N` limits the CPUs used.
@@ -55,7 +55,12 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
             "--trace" => arguments.trace = true,
             "--delivery" => arguments.run = messaging_testkit::delivery::run,
             "--exchanges" => {
-                arguments.run = |seed, trace| messaging_testkit::exchanges::run(seed, trace).0
+                arguments.run = |seed, trace| {
+                    let mut report = messaging_testkit::exchanges::reviews::run(seed, trace);
+                    let (with_agents, _) = messaging_testkit::exchanges::run(seed, trace);
+                    report.violations.extend(with_agents.violations);
+                    report
+                }
             }
             "--access" => {
                 arguments.run = |seed, trace| messaging_testkit::access::run(seed, trace).report

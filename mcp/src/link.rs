@@ -173,6 +173,10 @@ impl McpDaemonLink {
         }
     }
 
+    pub(crate) const fn place(&self) -> &Place {
+        &self.place
+    }
+
     /// Returns the session's facts, once it has a session file.
     pub(crate) fn facts(&self) -> Option<SessionFacts> {
         let key = if self.is_further {

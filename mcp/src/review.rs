@@ -7,8 +7,10 @@
 mod pages;
 
 use messaging_client::ClientError;
+use messaging_core::peer_text::terminal_safe;
 use messaging_harness::form::{self, FIELD};
 use messaging_harness::session_facts::SessionFact;
+use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::answer::AnswerText;
 use messaging_ipc::current::call::{FormAnswer, FormOpen};
 use messaging_ipc::window::{AgentWindow, AnswerForm, AnsweredForm, FormChoice, RequestForm};
@@ -24,6 +26,8 @@ use crate::link::McpDaemonLink;
 /// The lowest terminal that shows a page and the choices.
 #[cfg(unix)]
 const MIN_ROWS: u16 = 24;
+
+const KEPT: &str = "`messaging answer` offers your text again.";
 
 /// The form that this server's window shows, if any.
 #[derive(Default)]
@@ -57,7 +61,7 @@ impl RequestReview {
                 let result = responses.remove(FIELD).unwrap_or_default();
                 match form {
                     Some(form) => form.submit(link, &result).await,
-                    None => Err("the form is no longer open".to_owned()),
+                    None => Err(ignored("the form is no longer open")),
                 }
             }
             None if shows_forms(meta) => {
@@ -65,7 +69,17 @@ impl RequestReview {
                     facts.set(SessionFact::FitsForm, fits_form());
                     facts.form_obstacle()
                 });
-                match (PagedForm::open(link).await, obstacle) {
+                let keeps_open =
+                    call.arguments.is_some_and(|args| args.contains_key(form::KEEPS_OPEN));
+                match (PagedForm::open(link, keeps_open).await, obstacle) {
+                    (Some(form), _)
+                        if form.unsent(link).is_some_and(|kept| kept.load().is_some()) =>
+                    {
+                        let _ = form.send_answer(link, FormChoice::Unfit, None).await;
+                        return hook_output(
+                            &json!({"systemMessage": format!("Messaging: your answer was not sent. {KEPT}")}),
+                        );
+                    }
                     (Some(form), Some(why)) => {
                         let _ = form.send_answer(link, FormChoice::Unfit, None).await;
                         return hook_output(
@@ -81,18 +95,23 @@ impl RequestReview {
         let output = match next_form {
             Ok(Some(form)) => return open_form.insert(form).render().into(),
             Ok(None) => json!({}),
-            Err(cause) => {
-                json!({"systemMessage": format!("Messaging ignored the answer: {cause}. See `messaging status`.")})
-            }
+            Err(message) => json!({"systemMessage": message}),
         };
         hook_output(&output)
     }
 }
 
 impl PagedForm {
-    async fn open(link: &McpDaemonLink) -> Option<Self> {
+    async fn open(link: &McpDaemonLink, keeps_open: bool) -> Option<Self> {
         let client = link.client().await.ok()?;
-        let request = client.call::<FormOpen>(&AgentWindow::new(link.key())).await.ok()?.form?;
+        let mut window = AgentWindow::new(link.key());
+        window.keeps_form_open = keeps_open;
+        let opened = match client.call::<FormOpen>(&window).await {
+            // The daemon of 0.6.0 does not know that parameter.
+            Err(_) if keeps_open => client.call::<FormOpen>(&AgentWindow::new(link.key())).await,
+            opened => opened,
+        };
+        let request = opened.ok()?.form?;
 
         let heading = format!(
             "{} asks {}",
@@ -109,7 +128,7 @@ impl PagedForm {
         Some(form)
     }
 
-    /// Passes a page's result to the daemon. Returns the rest of the form, or why the answer does not count.
+    /// Passes a page's result to the daemon. Returns the rest of the form, or a message that says why the answer does not count.
     async fn submit(
         mut self,
         link: &McpDaemonLink,
@@ -118,10 +137,10 @@ impl PagedForm {
         let answer = form::PageAnswer::decode(result)
             .filter(|answer| answer.text.is_some() == self.is_writing);
         if let Some(form::PageAnswer { choice, text: Some(text), .. }) = answer {
-            self.send_answer(link, choice, Some(text))
-                .await
-                .map_err(|error| error.message().into_owned())?;
-            return Ok(None);
+            return match self.send_answer(link, choice, Some(text.clone())).await {
+                Ok(_) => Ok(None),
+                Err(error) => Err(self.keep_unsent(link, &text, &error)),
+            };
         }
 
         let choice = answer.map(|answer| answer.choice);
@@ -135,13 +154,13 @@ impl PagedForm {
         }
         if choice != FormChoice::Deny && terminal_columns() < self.columns {
             let _ = self.send_answer(link, FormChoice::Later, None).await;
-            return Err("the window cut off the text".to_owned());
+            return Err(ignored("the window cut off the text"));
         }
 
         let answered = self
             .send_answer(link, choice, None)
             .await
-            .map_err(|error| error.message().into_owned())?;
+            .map_err(|error| ignored(&error.message()))?;
         let Some(token) = answered.token else { return Ok(None) };
         self.request.token = token;
         self.is_writing = choice == FormChoice::Write;
@@ -149,6 +168,21 @@ impl PagedForm {
             self.pages.remove(0);
         }
         Ok(Some(self))
+    }
+
+    fn unsent(&self, link: &McpDaemonLink) -> Option<UnsentAnswer> {
+        UnsentAnswer::of(link.place(), self.request.request?)
+    }
+
+    /// Saves a text that was not sent, and returns a message that says where it is.
+    fn keep_unsent(&self, link: &McpDaemonLink, text: &str, error: &ClientError) -> String {
+        let cause = error.message();
+        let kept = match self.unsent(link).filter(|file| file.save(text).is_ok()) {
+            // A question that has ended is no longer offered.
+            Some(file) => format!("{KEPT} It is also in {}", file.path.display()),
+            None => format!("You wrote: {}", terminal_safe(text)),
+        };
+        format!("Messaging did not send your answer: {cause}. {kept}")
     }
 
     async fn send_answer(
@@ -219,6 +253,10 @@ fn terminal_columns() -> usize {
         return size.ws_col.into();
     }
     0
+}
+
+fn ignored(cause: &str) -> String {
+    format!("Messaging ignored the answer: {cause}. See `messaging status`.")
 }
 
 fn hook_output(document: &Value) -> CallToolResponse {

@@ -20,6 +20,8 @@ use crate::{folder, session_file};
 
 /// The name of the tool that returns the form.
 pub const TOOL: &str = "review";
+/// The tool's argument with which a hook says that it waits a day for the form. Older set-ups wait ten minutes.
+pub const KEEPS_OPEN: &str = "keepsOpen";
 /// The name of the form's only field.
 pub const FIELD: &str = "answer";
 /// The end of a trigger file's name, and the matcher of its hook.

@@ -47,6 +47,7 @@ mod testing;
 pub mod tool_input;
 pub mod transcript;
 pub mod turn;
+pub mod unsent_answer;
 pub mod version;
 pub mod wake;
 pub mod watch;

@@ -11,6 +11,8 @@ use crate::scalars::SessionKey;
 
 /// How long a form can be answered, in seconds.
 pub const FORM_SECONDS: u32 = 600;
+/// The same in a window that keeps its form open, so that it never closes while the person writes.
+pub const LONG_FORM_SECONDS: u32 = 86_400;
 
 /// When a waiter can show a line without calling the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,13 +72,16 @@ impl From<WindowDisplay> for WaitOutcome {
 pub struct AgentWindow {
     /// The session.
     pub key: SessionKey,
+    /// For `form.open`: whether the window shows a form for [`LONG_FORM_SECONDS`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_form_open: bool,
 }
 
 impl AgentWindow {
     /// Names a session's window.
     #[must_use]
     pub const fn new(key: SessionKey) -> Self {
-        Self { key }
+        Self { key, keeps_form_open: false }
     }
 }
 
@@ -111,13 +116,24 @@ pub struct RequestForm {
     /// Whether it is for the person or a closed agent, so that this window cannot take it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub for_person: bool,
+    /// The request's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<Ulid>,
 }
 
 impl RequestForm {
     /// Describes a request.
     #[must_use]
     pub const fn new(token: Ulid, sender: String, text: PeerText, offers_follow_ups: bool) -> Self {
-        Self { token, sender, text, offers_follow_ups, answerable: false, for_person: false }
+        Self {
+            token,
+            sender,
+            text,
+            offers_follow_ups,
+            answerable: false,
+            for_person: false,
+            request: None,
+        }
     }
 }
 

@@ -287,7 +287,7 @@ function confirm(button, draft = "") {
   $("question").textContent = button.confirm ?? ""
   $("reason-label").textContent = button.input ?? ""
   $("reason-label").hidden = $("reason").hidden = !button.input
-  $("yes").textContent = button.label
+  $("yes").textContent = button.label === "Write an answer" ? "Send" : button.label
   $("yes").className = button.tone
   field("reason").value = draft
   dialog.returnValue = ""
@@ -298,10 +298,19 @@ function confirm(button, draft = "") {
 /** @type {import("./draw.js").Press} */
 async function press(button, element) {
   if (element.ariaDisabled) return
-  const text = button.confirm ? await confirm(button) : ""
+  // A typed text is kept until it is sent, also after going back.
+  const draft = JSON.stringify(button.action)
+  field("reason").oninput = () => sessionStorage.setItem(draft, field("reason").value)
+  const text = button.confirm ? await confirm(button, sessionStorage.getItem(draft) ?? "") : ""
+  field("reason").oninput = null
   if (text === null) return
   element.ariaDisabled = null
-  await attempt(element, () => call("act", { action: button.action, text, key: crypto.randomUUID() }))
+  if (await attempt(element, () => call("act", { action: button.action, text, key: crypto.randomUUID() }))) {
+    sessionStorage.removeItem(draft)
+  } else if (text) {
+    // The card may be gone, so the text is shown at once.
+    await press({ ...button, confirm: `Not sent. ${$("toast").textContent}` }, element)
+  }
 }
 
 /**

@@ -5,6 +5,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::terminal_safe;
+use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_runtime::files;
 use messaging_transcripts::ChangeStory;
 
@@ -40,6 +41,17 @@ pub(super) async fn run(
     if let Some(text) = text {
         context.print_to_stderr(&render_quote(&screen, question, None));
         return Ok(review_text(context, question, text).await?.unwrap_or_else(later));
+    }
+
+    if let Some(kept) = UnsentAnswer::of(&context.socket_location()?, question.exchange.id)
+        && let Some(text) = kept.load()
+    {
+        context.print_to_stderr("An answer was written in a form, but not sent.\n");
+        let sent = review_text(context, question, text).await?;
+        kept.delete();
+        if let Some(sent) = sent {
+            return Ok(sent);
+        }
     }
 
     let story = find_story(context, question).await;
@@ -83,7 +95,13 @@ pub(super) async fn run(
         let text = match (typed.to_ascii_lowercase().as_str(), &page, &runner) {
             ("" | "x" | "later", ..) => return Ok(later()),
             ("n" | "deny", ..) if question.exchange.answerable => {
-                return question.deny(context).await;
+                // "n" also reads as "next" or "no, later".
+                let confirmation =
+                    format!("Tell {} that you will not answer? [y/N] ", question.asker);
+                if prompt::ask_yes_or_no(&confirmation).await? {
+                    return question.deny(context).await;
+                }
+                continue;
             }
             ("w" | "write", ..) => read_typed_answer(context, "").await?,
             ("r", ..) => given.as_ref().map(|given| given.text.clone()).unwrap_or_default(),

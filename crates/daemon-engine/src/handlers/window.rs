@@ -15,8 +15,8 @@ use messaging_ipc::latest::{HoldCause, HoldReasons, RequestView};
 use messaging_ipc::params::consent::{self, Answer, GetRequest};
 use messaging_ipc::results::Done;
 use messaging_ipc::window::{
-    AgentWindow, AnswerForm, AnsweredForm, FORM_SECONDS, FormChoice, OpenedForm, RequestForm,
-    WindowLines,
+    AgentWindow, AnswerForm, AnsweredForm, FORM_SECONDS, FormChoice, LONG_FORM_SECONDS, OpenedForm,
+    RequestForm, WindowLines,
 };
 use messaging_store::{StoreError, StoreReader};
 
@@ -63,10 +63,11 @@ pub(super) fn open_form(
         ));
     }
 
+    let seconds = if params.keeps_form_open { LONG_FORM_SECONDS } else { FORM_SECONDS };
     let mut result = OpenedForm::default();
     if std::mem::take(&mut engine.windows.state_of(session.id).is_form_due) {
         if windows::accepts_form(engine, cx, &session)? {
-            result.form = open_next_form(engine, cx, call, &session)?;
+            result.form = open_next_form(engine, cx, call, &session, seconds)?;
         } else {
             // A turn has begun meanwhile, so ask when it ends.
             engine.windows.state_of(session.id).forms_paused_until = None;
@@ -80,6 +81,7 @@ fn open_next_form(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     session: &SessionRow,
+    seconds: u32,
 ) -> Result<Option<RequestForm>, StoreError> {
     let now = cx.mono();
     let mut requests = windows::refresh_requests(engine, cx, session)?;
@@ -104,10 +106,10 @@ fn open_next_form(
         }
 
         let token = random::ulid(cx.wall(), cx.rng);
-        let expires_at = now.plus(u64::from(FORM_SECONDS) * 1_000);
+        let expires_at = now.plus(u64::from(seconds) * 1_000);
         let window = engine.windows.state_of(session.id);
         window.requests.entry(request.id).or_default().last_form_at = Some(now);
-        window.forms_paused_until = Some(expires_at.plus(PAUSE_MS));
+        window.forms_paused_until = Some(now.plus(u64::from(FORM_SECONDS) * 1_000 + PAUSE_MS));
         window.form = Some(OpenForm {
             request: request.id,
             server: call.conn(),
@@ -118,6 +120,7 @@ fn open_next_form(
 
         let sender = verified_name(&engine.realm, sender);
         let mut form = RequestForm::new(token, sender, text, request.offers_follow_ups);
+        form.request = Some(request.id);
         form.answerable = request.answerable;
         form.for_person = request.session != session.name;
         return Ok(Some(form));

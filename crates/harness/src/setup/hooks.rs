@@ -154,7 +154,7 @@ fn build_entries(
     }
     if event.kind == HookEventTag::FormTrigger {
         return vec![
-            json!({"type": "mcp_tool", "server": NAME, "tool": form::TOOL, "timeout": event.timeout}),
+            json!({"type": "mcp_tool", "server": NAME, "tool": form::TOOL, "input": {form::KEEPS_OPEN: true}, "timeout": event.timeout}),
         ];
     }
 

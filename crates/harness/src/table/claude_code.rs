@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_core::{b64, random};
 use messaging_ipc::latest::Question;
-use messaging_ipc::window::FORM_SECONDS;
+use messaging_ipc::window::LONG_FORM_SECONDS;
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
@@ -79,7 +79,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5).with_matcher(IDLE),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
             HookEventSpec::new("CwdChanged", HookEventTag::FolderChanged, 5),
-            HookEventSpec::new("FileChanged", HookEventTag::FormTrigger, FORM_SECONDS)
+            HookEventSpec::new("FileChanged", HookEventTag::FormTrigger, LONG_FORM_SECONDS)
                 .with_matcher(crate::form::TRIGGER_SUFFIX),
             HookEventSpec::new("ElicitationResult", HookEventTag::FormAnswer, 5)
                 .with_matcher("messaging"),

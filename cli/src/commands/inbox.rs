@@ -62,7 +62,9 @@ impl InboxArgs {
         let mut table = OutputTable::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");
         let names = link.fetch_display_names(&page.items).await;
         for item in &page.items {
-            table.add_row(inbox_row(context, &names, item));
+            let question =
+                super::read::fetch_question(context, &link, &list_params.key, item).await;
+            table.add_row(inbox_row(context, &names, item, question.as_deref()));
         }
         let labels: Vec<_> = page.items.iter().map(labels).collect();
         table.add_optional_column("NOTES", labels.iter().map(Option::as_ref));
@@ -112,14 +114,26 @@ fn labels(item: &InboxItem) -> Option<PeerText> {
     (!labels.is_empty()).then(|| labels.join(", ").into())
 }
 
-fn inbox_row(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> [TableCell; 5] {
+fn inbox_row(
+    context: &CliContext,
+    names: &DisplayNames,
+    item: &InboxItem,
+    question: Option<&str>,
+) -> [TableCell; 5] {
     let style = if item.stage == InboxStage::Read { TextStyle::Dim } else { TextStyle::Plain };
     let kind = match item.kind {
+        TaskOrMessage::Message if question.is_some() => "answer",
         TaskOrMessage::Message => "message",
         TaskOrMessage::Task if item.task_ended.is_some() => "ended task",
         TaskOrMessage::Task => "task",
     };
-    let preview = safe_line(item.preview.as_untrusted());
+    let preview = item.preview.as_untrusted();
+    let preview = safe_line(&match question {
+        Some(question) => {
+            format!("{} → {preview}", messaging_actions::question::summarise(question))
+        }
+        None => preview.to_owned(),
+    });
     let preview = context.screen.fence_for_model(&preview, author(&item.from), FenceKind::Preview);
     [
         TableCell::id(item.id).styled(style),

@@ -282,7 +282,7 @@ impl ReadArgs {
 }
 
 /// Returns the text that a message answers, if a person reads it.
-async fn fetch_question(
+pub(super) async fn fetch_question(
     context: &CliContext,
     link: &DaemonLink<'_>,
     key: &SessionKey,

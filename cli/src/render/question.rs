@@ -1,19 +1,11 @@
 //! Formats a question with its place, and the texts of an exchange.
 //! Spec: §11 "Answers"
 
+pub(crate) use messaging_actions::question::describe_place;
 use messaging_transcripts::CodeReference;
 
 use super::{safe_line, wrap_with_prefix};
 use crate::screen::{OutputSettings, TextStyle};
-
-/// Describes a place, as in `shop, src/price.py:42 (3f2a9c1)`.
-pub(crate) fn describe_place(reference: &CodeReference) -> String {
-    let CodeReference { repository, lines, commit } = reference;
-    match lines {
-        Some(lines) => format!("{repository}, {lines} ({commit:.7})"),
-        None => format!("{repository}, commit {commit:.7}"),
-    }
-}
 
 /// Renders a heading, and below it a text that is indented so that it cannot imitate ours.
 pub(crate) fn render_section(screen: &OutputSettings, heading: &str, text: &str) -> String {

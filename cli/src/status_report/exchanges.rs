@@ -41,8 +41,8 @@ impl StatusCommandData {
 
     /// Renders the newest `limit` entries of both lists, for a terminal.
     pub(crate) fn render_exchanges(&self, screen: &OutputSettings, limit: usize) -> String {
-        let awaited_row = |AwaitedExchange { who, reason, text, .. }: &AwaitedExchange| {
-            truncate_to_width(&safe_line(&format!("  {who} ({reason}): {text}")), screen.width)
+        let awaited_row = |awaited: &AwaitedExchange| {
+            truncate_to_width(&format!("  {}", safe_line(&awaited.line)), screen.width)
         };
         let conversation_row = |allowed: &AllowedConversation| {
             let text = format!(

@@ -18,6 +18,7 @@ use messaging_ipc::params::conv::{PageCursor, Read, Search};
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::people::{OneMessage, ReadAgent};
 use messaging_ipc::params::task::GetAny;
+use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
 use messaging_ipc::shapes::{A2aObject, ConvEntry, EntryCursor, TaskRecord, Worker};
@@ -25,7 +26,7 @@ use messaging_worker::ChangesByFile;
 
 use crate::calls::ActionError;
 use crate::overview::MAILBOX;
-use crate::{chat_text, wording, workers};
+use crate::{chat_text, question, wording, workers};
 
 /// A conversation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,6 +96,8 @@ pub struct DisplayedBody {
 pub enum DisplayedBodyKind {
     /// A message, or a task's request.
     Message,
+    /// The person's question that the message answers, on one line.
+    Question,
     /// An artifact of a task.
     Result,
     /// A task's status message.
@@ -149,6 +152,7 @@ impl DisplayedBody {
     /// Shows agents' mail, with the expiry of each stored file.
     fn of_mail(message: &A2aObject, sent_at: Ms) -> Self {
         let mut body = Self::of(message);
+        body.text = question::with_short_commit(&body.text);
         let expiry =
             wording::describe_mail_file_expiry(message, sent_at, messaging_runtime::clock::wall());
         let parts = message.parts().filter(|(_, part)| !part.contains_key("text"));
@@ -335,12 +339,10 @@ async fn load_bodies(
 ) -> Result<Vec<DisplayedBody>, ClientError> {
     Ok(match *entry {
         ConvEntry::Mail { id, at, .. } => {
-            let fetched_message = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
-            fetched_message
-                .message
-                .iter()
-                .map(|message| DisplayedBody::of_mail(message, at))
-                .collect()
+            let mail = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
+            let question = load_question(client, &mail).await;
+            let body = mail.message.as_ref().map(|message| DisplayedBody::of_mail(message, at));
+            question.into_iter().chain(body).collect()
         }
         ConvEntry::Task { id, .. } => {
             let task = load_task(client, id).await?;
@@ -349,6 +351,27 @@ async fn load_bodies(
             let status = task.status.message.as_ref().map(body(DisplayedBodyKind::Status));
             [DisplayedBody::of(&task.request)].into_iter().chain(results).chain(status).collect()
         }
+    })
+}
+
+/// Loads the question that an answer to or from the person's mailbox replies to.
+async fn load_question(client: &Client, answer: &HeldMail) -> Option<DisplayedBody> {
+    if answer.session.as_str() != MAILBOX {
+        return None;
+    }
+    let id = answer.reply_to?;
+    let asked = client.call::<call::AgentsMessage>(&OneMessage { id }).await.ok()?;
+    // The sender chooses `replyTo`, and must not borrow another conversation's question.
+    if asked.peer.person != answer.peer.person || asked.direction == answer.direction {
+        return None;
+    }
+
+    let text = question::summarise(&asked.message?.text());
+    Some(DisplayedBody {
+        role: DisplayedBodyKind::Question,
+        text,
+        is_cut: false,
+        attachments: Vec::new(),
     })
 }
 

@@ -36,6 +36,7 @@ pub mod overview;
 pub mod patch_whitespace;
 pub mod permission;
 pub mod pull_request;
+pub mod question;
 #[cfg(test)]
 mod released;
 pub mod request_text;

@@ -59,6 +59,16 @@ pub struct AttentionItemSummary {
     /// The same as a person types it: with the short verb, and the last four characters of an id.
     #[serde(skip)]
     pub short_command: String,
+    /// How a screen words it, if it is a question between two people.
+    #[serde(skip)]
+    as_question: Option<QuestionWording>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct QuestionWording {
+    kind: &'static str,
+    who: String,
+    text: String,
 }
 
 impl AttentionItemSummary {
@@ -70,8 +80,20 @@ impl AttentionItemSummary {
             text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
             command: format!("messaging {command}"),
             short_command: String::new(),
+            as_question: None,
         }
         .typed_as(command)
+    }
+
+    /// Returns it as a screen shows it. Scripts keep the released words.
+    #[must_use]
+    pub fn for_screen(self) -> Self {
+        match self.as_question {
+            Some(QuestionWording { kind, who, text }) => {
+                Self { kind, who, text, as_question: None, ..self }
+            }
+            None => self,
+        }
     }
 
     /// Joins whom it is about and its text.

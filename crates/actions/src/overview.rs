@@ -12,6 +12,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::current::call::{self, Call};
+use messaging_ipc::exchange::ExchangeState;
 use messaging_ipc::latest::{
     AgentView, Approval, Approvals, ChatExcerpt, DaemonStatus, ListAgents, ListRequests, Notice,
     RequestView,
@@ -49,7 +50,7 @@ pub struct DeviceOverview {
     pub alarms: Vec<String>,
     pub alerts: Vec<Notice>,
     pub requests: Vec<RequestView>,
-    /// The full text of each message and task in `requests`.
+    /// The full text of each message and task in `requests`, and of each question in the mailbox.
     pub request_texts: BTreeMap<Ulid, PeerText>,
     /// The provider of each question to a closed agent that can get a fresh answer.
     pub fresh_providers: BTreeMap<Ulid, String>,
@@ -177,12 +178,13 @@ impl DeviceOverview {
         threads.sort_by_key(|listed| std::cmp::Reverse(listed.last_at));
         overview.threads = threads;
 
-        for request in overview
-            .requests
-            .iter()
-            .filter(|request| matches!(request, RequestView::Message(_) | RequestView::Task(_)))
-        {
-            let id = request.id();
+        let held = overview.requests.iter();
+        let held = held
+            .filter(|request| matches!(request, RequestView::Message(_) | RequestView::Task(_)));
+        let exchanges = overview.attention.exchanges.iter().flatten();
+        let questions =
+            exchanges.filter(|open| open.answerable && open.state == ExchangeState::WithPerson);
+        for id in held.map(RequestView::id).chain(questions.map(|question| question.id)) {
             // It may have been answered meanwhile.
             if let Ok(whole) = client.call::<call::RequestGet>(&GetRequest { id }).await {
                 overview.request_texts.insert(id, whole.released.text);
@@ -360,10 +362,19 @@ impl DeviceOverview {
         match thread {
             ConversationRef::Room(Room::Dm(person)) if self.is_me(person) => "me".to_owned(),
             ConversationRef::Room(room) => self.names.format_room(room),
+            ConversationRef::Mail { person, .. } if self.is_between_people(thread) => {
+                format!("{} (questions)", self.names.typeable_name(person))
+            }
             ConversationRef::Mail { session, person, agent } => {
                 format!("{} ↔ {}", self.own_session_name(session), self.agent_name(person, agent))
             }
         }
+    }
+
+    /// Whether a conversation is between the person's mailbox and a colleague's.
+    pub fn is_between_people(&self, thread: &ConversationRef) -> bool {
+        matches!(thread, ConversationRef::Mail { session, person, agent }
+            if session.as_str() == MAILBOX && agent.as_str() == MAILBOX && !self.is_me(person))
     }
 }
 

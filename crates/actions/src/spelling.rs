@@ -7,7 +7,7 @@ use messaging_core::ids::{Address, PersonId, SessionAddress, SessionName};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
 use crate::content::ConversationRef;
-use crate::overview::DeviceOverview;
+use crate::overview::{DeviceOverview, MAILBOX};
 
 pub fn format_address(overview: &DeviceOverview, address: &SessionAddress) -> String {
     let Ok(Address { person, session, label: Some(label) }) = Address::parse(address.as_str())
@@ -56,6 +56,21 @@ pub fn format_peer(overview: &DeviceOverview, peer: &PeerRef) -> String {
     }
 }
 
+/// Whether a peer is another person's own mailbox.
+pub fn is_person(overview: &DeviceOverview, peer: &PeerRef) -> bool {
+    peer.agent.as_ref().is_some_and(|name| name.as_str() == MAILBOX)
+        && !overview.is_me(&peer.person)
+}
+
+/// Names who wrote a message: `bob` for the person, and `bob/shop` for an agent.
+pub fn format_author(overview: &DeviceOverview, peer: &PeerRef) -> String {
+    if is_person(overview, peer) {
+        overview.names.typeable_name(&peer.person)
+    } else {
+        format_peer(overview, peer)
+    }
+}
+
 /// Names a task's requester and its executor.
 pub fn task_addresses(overview: &DeviceOverview, task: &TaskListItem) -> (String, String) {
     let own = overview.own_session_name(&task.session);
@@ -66,6 +81,7 @@ pub fn task_addresses(overview: &DeviceOverview, task: &TaskListItem) -> (String
 pub fn format_thread(overview: &DeviceOverview, thread: &ConversationRef) -> String {
     match thread {
         ConversationRef::Room(_) => overview.conversation_title(thread),
+        _ if overview.is_between_people(thread) => overview.conversation_title(thread),
         ConversationRef::Mail { session, person, agent: name } => {
             format!(
                 "{} ↔ {}",

@@ -166,6 +166,9 @@ pub struct OpenExchange {
     /// Whether its agent would get it without a guard, because its sender is trusted or `guard.mode` is `advise`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unguarded: bool,
+    /// The question that opened it, if it is one between two people. The middle of a long one is left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub question: Option<PeerText>,
 }
 
 impl OpenExchange {
@@ -193,6 +196,7 @@ impl OpenExchange {
             allowed: false,
             answerable: false,
             unguarded: false,
+            question: None,
         }
     }
 

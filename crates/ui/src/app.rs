@@ -384,7 +384,9 @@ impl TuiApp {
             ..
         } = self.mode
             && self.overview.as_ref().is_some_and(|overview| {
-                overview.request(id).is_none() && overview.approval(id).is_none()
+                overview.request(id).is_none()
+                    && overview.approval(id).is_none()
+                    && !overview.is_answerable(id)
             })
         {
             self.mode = TuiInputMode::Browse;

@@ -217,7 +217,7 @@ impl<'a> DetailPaneWriter<'a> {
             *entry;
         let author = match direction {
             Direction::Out => self.overview.own_session_name(session),
-            Direction::In => spelling::format_peer(self.overview, entry.peer()),
+            Direction::In => spelling::format_author(self.overview, entry.peer()),
         };
         let stage = match entry {
             ConvEntry::Mail { stage, code, .. } => {
@@ -237,6 +237,13 @@ impl<'a> DetailPaneWriter<'a> {
         for body in bodies {
             match body.role {
                 DisplayedBodyKind::Message => {}
+                DisplayedBodyKind::Question => {
+                    self.write_styled_quote(
+                        &truncate_to_width(&format!("Re: {}", body.text), 2 * self.width),
+                        DIM,
+                    );
+                    continue;
+                }
                 DisplayedBodyKind::Result => self.write_prose("Result:", DIM),
                 DisplayedBodyKind::Status => self.write_prose("Status:", DIM),
             }

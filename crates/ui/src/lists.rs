@@ -91,7 +91,10 @@ impl TuiRowSubject {
         content: Option<&LoadedContent>,
     ) -> Option<ItemDetail> {
         Some(match (self, content) {
-            (Self::Request(id), _) => overview.describe_request(overview.request(*id)?),
+            (Self::Request(id), _) => match overview.request(*id) {
+                Some(request) => overview.describe_request(request),
+                None => overview.describe_question(*id)?,
+            },
             (Self::Approval(id), _) => ItemDetail::of_prompt(overview.approval(*id)?),
             (Self::Agent(name), _) => overview.describe_agent(overview.session(name)?),
             (Self::Peer(address), _) => overview
@@ -204,18 +207,19 @@ impl TuiListBuilder<'_> {
 
     fn needs_you(self) -> Vec<TuiListRow> {
         let row = |need: AttentionItem<'_>| {
-            let mut summary = need.summary(self.overview);
+            let mut summary = need.summary(self.overview).for_screen();
             let (subject, style) = match need {
                 AttentionItem::Alarm(text) => (TuiRowSubject::Alarm(text.to_owned()), BAD),
                 AttentionItem::Permission(approval) => (TuiRowSubject::Approval(approval.id), WARN),
                 AttentionItem::Exchange(need) => match need.place {
                     ExchangePlace::Request(request) => (TuiRowSubject::Request(request.id()), WARN),
+                    ExchangePlace::Question(id) => (TuiRowSubject::Request(id), WARN),
                     ExchangePlace::Task(id) => (TuiRowSubject::Task(id), WARN),
                     ExchangePlace::Conversation(thread, _) | ExchangePlace::Agent(thread, _) => {
                         (TuiRowSubject::Thread(thread, None), WARN)
                     }
                     ExchangePlace::EndedTask(_) | ExchangePlace::CommandLine => {
-                        (TuiRowSubject::Outcome(need.summary), WARN)
+                        (TuiRowSubject::Outcome(need.summary.for_screen()), WARN)
                     }
                 },
                 AttentionItem::Tau(contact) => (TuiRowSubject::Tau(contact.address.clone()), WARN),

@@ -75,6 +75,7 @@ impl StatusCommandData {
         let mut lines: Vec<_> = others
             .into_iter()
             .map(|need| {
+                let need = need.clone().for_screen();
                 // The table has a worker's report.
                 let is_worker =
                     self.workers.iter().any(|row| !row.is_running && row.task.as_str() == need.id);

@@ -8,14 +8,16 @@ use messaging_ipc::latest::HoldCause;
 use messaging_ipc::latest::{HeldAsk, RequestView};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_transcripts::CodeQuestion;
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::{MessageDestination, UserAction};
 use crate::fresh_answer::FreshAnswer;
 use crate::names::DisplayNames;
 use crate::overview::{DeviceOverview, MAILBOX};
-use crate::wording;
+use crate::question::describe_place;
 use crate::worker_rows::StateTone;
+use crate::{spelling, wording};
 
 /// Who gets a message or task once it is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,6 +94,26 @@ impl ItemDetail {
         detail
     }
 
+    /// Rewords it as a question from a person, and keeps its warnings.
+    fn show_as_question(&mut self, asker: &str, text: Option<&PeerText>) {
+        "Question".clone_into(&mut self.title);
+        asker.clone_into(&mut self.subject);
+        self.facts.retain(|fact| !["From", "For"].contains(&fact.label));
+        let other_facts = std::mem::take(&mut self.facts);
+
+        let question = CodeQuestion::parse(text.map_or("", PeerText::as_untrusted));
+        self.add("From", asker);
+        if let Some(reference) = &question.reference {
+            self.add("About", describe_place(reference));
+        }
+        self.facts.extend(other_facts);
+
+        self.sections = vec![(String::new(), DetailBody::Text(question.words.into()))];
+        if let Some(quote) = question.quote {
+            self.sections.push(("They quote this line".to_owned(), DetailBody::Text(quote.into())));
+        }
+    }
+
     fn add_text(&mut self, text: &PeerText, flags: &[Flag]) {
         if !flags.is_empty() {
             self.add("Flags", prefilter::names(flags)).tone = StateTone::Bad;
@@ -139,6 +161,10 @@ impl DeviceOverview {
                     .collect(),
                 // The person's own message needs no guard.
                 _ if self.is_me(&held.person) && held.reason.is_some() => vec![once, deny],
+                RequestRecipient::Person if write.is_some() && self.question(id).is_some() => {
+                    detail.show_as_question(&self.names.typeable_name(&held.person), text);
+                    write.into_iter().chain([deny, block]).collect()
+                }
                 RequestRecipient::Person => {
                     "Message for you".clone_into(&mut detail.title);
                     let question = format!(
@@ -169,6 +195,28 @@ impl DeviceOverview {
             },
         };
         detail
+    }
+
+    /// Describes a colleague's question that needed no approval.
+    pub fn describe_question(&self, id: Ulid) -> Option<ItemDetail> {
+        let exchange = self.attention.exchanges.iter().flatten().find(|open| open.id == id)?;
+        let text = self.request_texts.get(&id).unwrap_or(&exchange.preview);
+        let mut detail = ItemDetail::default();
+        detail.show_as_question(&spelling::format_author(self, &exchange.peer), Some(text));
+
+        let deny = DetailChoice::new(
+            "deny",
+            UserAction::Answer(id, Answer::Decline),
+            format!("deny {id}"),
+        );
+        let confirmation = format!("Tell {} that you will not answer.", detail.subject);
+        detail.choices.extend(self.answer_choice(id));
+        detail.choices.push(deny.with_question(confirmation));
+        Some(detail)
+    }
+
+    fn question(&self, id: Ulid) -> Option<&PeerText> {
+        self.attention.exchanges.iter().flatten().find(|open| open.id == id)?.question.as_ref()
     }
 
     /// Says who gets a request once it is allowed.

@@ -4,17 +4,21 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
+use messaging_core::peer_text::one_line;
 use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
 use messaging_ipc::latest::{HoldCause, RequestView};
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
 use serde::Serialize;
 
-use super::{AttentionItemSummary, TEXT_CHARS};
+use super::{AttentionItemSummary, QuestionWording, TEXT_CHARS};
 use crate::content::ConversationRef;
 use crate::detail::RequestRecipient;
 use crate::overview::{ASKING, DeviceOverview, MAILBOX};
-use crate::spelling;
+use crate::{question, spelling};
+
+/// The text with which a daemon reports the denial of a question that it had delivered.
+const DECLINED_NOTICE: &str = "[automatic] The agent's person declined the work.";
 
 /// A request, a question or a result for which it is the person's move.
 #[derive(Clone, Debug)]
@@ -29,6 +33,8 @@ pub struct ExchangeNeed<'a> {
 #[derive(Clone, Debug)]
 pub enum ExchangePlace<'a> {
     Request(&'a RequestView),
+    /// A colleague's question that is in the person's mailbox.
+    Question(Ulid),
     Task(Ulid),
     /// A task that leaves the list as soon as it is loaded.
     EndedTask(Ulid),
@@ -50,6 +56,9 @@ pub struct AwaitedExchange {
     pub text: String,
     /// Whose move it is, as a clause.
     pub reason: String,
+    /// The whole entry as a screen shows it.
+    #[serde(skip)]
+    pub line: String,
 }
 
 impl DeviceOverview {
@@ -71,9 +80,40 @@ impl DeviceOverview {
                 || !self.is_me(&exchange.peer.person)
                 || askers.insert((exchange.session.clone(), exchange.peer.address.clone()))
         });
-        requests
-            .chain(exchanges.iter().rev().filter_map(|exchange| self.exchange_need(exchange)))
-            .collect()
+        let others = exchanges.iter().rev().filter_map(|exchange| self.exchange_need(exchange));
+        let mut needs: Vec<_> = requests.chain(others).collect();
+        for need in &mut needs {
+            let is_its_exchange = |exchange: &&OpenExchange| {
+                [Some(exchange.id), exchange.answer]
+                    .iter()
+                    .flatten()
+                    .any(|id| id.as_str() == need.summary.id)
+            };
+            // A question back is the answer to one exchange, and opens another.
+            let exchange = exchanges.iter().find(is_its_exchange);
+            need.summary.as_question = exchange.and_then(|exchange| self.word_question(exchange));
+        }
+        needs
+    }
+
+    /// Words an exchange by its question, if that is for the person or from them.
+    fn word_question(&self, exchange: &OpenExchange) -> Option<QuestionWording> {
+        let question = question::summarise(exchange.question.as_ref()?.as_untrusted());
+        let preview = exchange.preview.as_untrusted();
+        let is_denied = exchange.denied || preview == DECLINED_NOTICE;
+        let (kind, text) = match (exchange.direction, exchange.state) {
+            (Direction::In, _) if exchange.session.as_str() == MAILBOX => ("question", question),
+            (Direction::Out, ExchangeState::Answered | ExchangeState::Undelivered) if is_denied => {
+                ("denied", question)
+            }
+            (Direction::Out, ExchangeState::Answered) => {
+                ("answer", format!("{question} → {preview}"))
+            }
+            (Direction::Out, ExchangeState::Undelivered) => ("unsent", question),
+            _ => return None,
+        };
+        let who = one_line(&spelling::format_author(self, &exchange.peer), 300);
+        Some(QuestionWording { kind, who, text: one_line(&text, 300) })
     }
 
     /// Counts the person's unread messages that are listed as a result or a question.
@@ -106,13 +146,24 @@ impl DeviceOverview {
                 Direction::In if !is_senders_move => self.own_session_name(&exchange.session),
                 _ => spelling::format_peer(self, peer),
             };
-            Some(AwaitedExchange {
-                id: exchange.task_id.unwrap_or(exchange.id),
-                state: exchange.state,
-                who,
-                text: exchange.preview.one_line(TEXT_CHARS),
-                reason: describe_move(exchange.state, &self.names.typeable_name(&peer.person))?,
-            })
+            let text = exchange.preview.one_line(TEXT_CHARS);
+            let reason = describe_move(exchange.state, &self.names.typeable_name(&peer.person))?;
+            let line = match &exchange.question {
+                Some(question)
+                    if exchange.direction == Direction::Out && spelling::is_person(self, peer) =>
+                {
+                    let person = spelling::format_author(self, peer);
+                    let note = match exchange.state {
+                        ExchangeState::Unsent => " (sending)",
+                        ExchangeState::InTransit => " (not delivered yet)",
+                        _ => "",
+                    };
+                    format!("{person}{note}: {}", question::summarise(question.as_untrusted()))
+                }
+                _ => format!("{who} ({reason}): {text}"),
+            };
+            let id = exchange.task_id.unwrap_or(exchange.id);
+            Some(AwaitedExchange { id, state: exchange.state, who, text, reason, line })
         };
         self.attention.exchanges.iter().flatten().filter_map(describe).collect()
     }
@@ -161,7 +212,12 @@ impl DeviceOverview {
             (ExchangeStep::Permit, _) if has_prompt => return None,
             _ if state == ExchangeState::AgentStopped && has_last_words => return None,
             (ExchangeStep::Reply, None) => {
-                ("question", id, peer, format!("reply {id} TEXT{mailbox_flag}"), own_conversation)
+                let place = if exchange.answerable {
+                    ExchangePlace::Question(id)
+                } else {
+                    own_conversation
+                };
+                ("question", id, peer, format!("reply {id} TEXT{mailbox_flag}"), place)
             }
             (ExchangeStep::Reply, Some(task)) => (
                 "input",

@@ -4,6 +4,7 @@
 //! Everything that says what needs the person, or what they are waiting for, derives from this list.
 
 mod older_peers;
+mod question;
 mod received;
 mod sent;
 mod state;
@@ -57,6 +58,11 @@ pub(crate) fn list(
 
     exchanges.sort_by_key(|exchange| exchange.next_step().is_none());
     exchanges.truncate(LISTED);
+    for exchange in &mut exchanges {
+        if exchange.task_id.is_none() && !engine.rules(cx).is_own(&exchange.peer.person) {
+            exchange.question = question::load(cx.tx, exchange)?;
+        }
+    }
     Ok(exchanges)
 }
 

@@ -1,5 +1,6 @@
 //! Builds the cards of "Needs you".
 
+use messaging_actions::content::ConversationRef;
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::needs::{AttentionItem, ExchangePlace};
 use messaging_actions::overview::DeviceOverview;
@@ -24,7 +25,7 @@ pub(super) fn needs_you(overview: &DeviceOverview, paired_at: Ms) -> Vec<WebCard
 }
 
 fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
-    let summary = need.summary(overview);
+    let summary = need.summary(overview).for_screen();
     let plain_card = |word, tone| WebCard {
         id: summary.id.clone(),
         tag: WebBadge::new(word, tone),
@@ -49,6 +50,9 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                 "question" => "Question",
                 "input" => "Needs input",
                 "result" => "Result",
+                "answer" => "Answer",
+                "denied" => "Denied",
+                "unsent" => "Not delivered",
                 _ => "Not seen",
             };
             let card = WebCard {
@@ -59,11 +63,20 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                 ExchangePlace::Request(request) => {
                     WebCard { id: card.id, ..item::draw(overview.describe_request(request)).0 }
                 }
+                ExchangePlace::Question(id) => match overview.describe_question(id) {
+                    Some(detail) => WebCard { id: card.id, ..item::draw(detail).0 },
+                    None => card,
+                },
                 ExchangePlace::Task(id) | ExchangePlace::EndedTask(id) => {
                     WebCard { open: Some(WebDetailTarget::Task(id)), ..card }
                 }
                 ExchangePlace::Conversation(_, address) => {
                     WebCard { open: address.map(WebDetailTarget::Agent), ..card }
+                }
+                ExchangePlace::Agent(ConversationRef::Mail { session, person, agent }, _)
+                    if summary.kind == "answer" =>
+                {
+                    WebCard { open: Some(WebDetailTarget::Mail(session, person, agent)), ..card }
                 }
                 ExchangePlace::Agent(_, name) => WebCard {
                     facts: vec![("Next", "Write to your agent, which then sees it.".to_owned())],

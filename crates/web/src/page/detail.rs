@@ -75,9 +75,11 @@ pub(super) async fn load(
         }
     };
 
-    // The daemon joins the conversations of agents that have one name on several devices.
+    // The daemon joins the conversations of agents that have one name on several devices. Only a person is the same on each.
     if let (Ok(LoadedContent::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
-        entries.retain(|(entry, _)| entry.peer().address == address);
+        entries.retain(|(entry, _)| {
+            entry.peer().address == address || overview.is_between_people(&thread)
+        });
     }
     let mut view = loaded.map(|content| conversation_view(overview, &thread, &content, address));
     if let (Ok(view), Some(_)) = (&mut view, hit) {
@@ -162,6 +164,10 @@ fn conversation_view(
                 && let Some(address) = address.or_else(latest_peer_address)
             {
                 add_agent(&mut detail, overview, address);
+            }
+            if overview.is_between_people(thread) {
+                detail.title = overview.conversation_title(thread);
+                detail.head = None;
             }
         }
         _ => {}
@@ -248,7 +254,7 @@ fn mail_cards(
         let title = if is_outgoing {
             overview.own_session_name(session)
         } else {
-            spelling::format_peer(overview, entry.peer())
+            spelling::format_author(overview, entry.peer())
         };
         let mut card = WebCard {
             id: id.to_string(),
@@ -257,10 +263,13 @@ fn mail_cards(
             mine: is_outgoing,
             ..WebCard::default()
         };
-        bodies
-            .iter()
-            .filter(|body| body.role == role)
-            .for_each(|body| add_body(&mut card, "", body));
+        for body in bodies {
+            if body.role == DisplayedBodyKind::Question {
+                card.facts.push(("Reply to", messaging_actions::text::safe_line(&body.text)));
+            } else if body.role == role {
+                add_body(&mut card, "", body);
+            }
+        }
         if is_outgoing && session.as_str() == MAILBOX { card } else { card.with_markdown() }
     };
     let request = card(DisplayedBodyKind::Message, is_outgoing, at);

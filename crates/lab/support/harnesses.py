@@ -399,6 +399,16 @@ class OpenCode(Harness):
         return []
 
 
+class OpenCode2(OpenCode):
+    """Version 2, which has another package, another plugin API and a background service."""
+
+    package, version, program = "@opencode/cli", "2.2.5", "@opencode/cli-linux-*/bin/opencode"
+    oldest = "2.2.5"
+
+    def shell(self, command):
+        return "shell", {"command": command}
+
+
 class Copilot(Harness):
     name, package, version, program = "copilot", "@github/copilot", "1.0.102", "@github/copilot-linux-*/copilot"
     oldest = "1.0.80"
@@ -545,7 +555,7 @@ HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, Op
 TOO_OLD = ClaudeCode.at("2.1.100", program="@anthropic-ai/claude-code/cli.js")
 
 if __name__ == "__main__":
-    for harness in (*HARNESSES.values(), AgentSdk, Kimi):
+    for harness in (*HARNESSES.values(), OpenCode2, AgentSdk, Kimi):
         harness.install()
     conda("weed", "seaweedfs")
     TOO_OLD.install()

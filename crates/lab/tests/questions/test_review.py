@@ -106,6 +106,7 @@ def test_an_answer_is_offered_for_the_next_question_about_its_line(lab, ada):
     assert until(lambda: len(waiting(lab.bob)) == 2), asked
     bob.start("messaging answer")
     press(bob, "[w]", "n")
+    press(bob, "[y/N]", "y")
     shown = bob.finish()[1]
     assert "They quote this line" in shown and "limit_3" in shown and "gateway" not in shown, shown
 

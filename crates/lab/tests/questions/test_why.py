@@ -135,6 +135,7 @@ def test_a_draft_goes_to_no_other_provider_than_the_windows(lab):
     asks(lab)
     desk.terminal.start(f"PATH=~/second/bin:$PATH ANTHROPIC_BASE_URL={other} messaging answer")
     press(desk.terminal, "[w]", "n")
+    press(desk.terminal, "[y/N]", "y")
     shown = desk.terminal.finish()[1]
     assert "No draft is possible" in shown and "[d]" not in shown and "Denied" in shown, shown
     assert "refund test" in shown and not (lab.bob.home / "ran").exists()

@@ -72,8 +72,7 @@ pub(super) fn renew_if_for_person(
     cx: &mut TurnContext<'_, '_>,
     mail: &SentRow,
 ) -> Result<(), StoreError> {
-    if true
-        || mail.task_id.is_some()
+    if mail.task_id.is_some()
         || mail.stage.is_final()
         || engine.rules(cx).is_own(&mail.to_person)
     {

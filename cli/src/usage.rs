@@ -107,7 +107,7 @@ pub(crate) fn to_cli_error(error: &clap::Error, args: &[OsString]) -> CliError {
         }
         (None, None)
             if is_unquoted_text(error.kind(), argument, &command)
-                && command != "messaging search"
+                && !["messaging search", "messaging why"].contains(&command.as_str())
                 && std::path::Path::new(argument).is_file() =>
         {
             "to attach a file, put --file before its name.".to_owned()
@@ -184,7 +184,7 @@ fn unknown_command_error(command: &str, typed: &str) -> CliError {
 fn is_unquoted_text(kind: ErrorKind, argument: &str, command: &str) -> bool {
     kind == ErrorKind::UnknownArgument
         && !argument.starts_with('-')
-        && ["messaging send", "messaging dm", "messaging ask", "messaging search"]
+        && ["messaging send", "messaging dm", "messaging ask", "messaging search", "messaging why"]
             .contains(&command)
 }
 

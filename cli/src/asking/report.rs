@@ -4,6 +4,8 @@
 use messaging_core::asked::Outcome;
 use messaging_core::code::Code;
 use messaging_core::jcs;
+use messaging_ipc::current::call;
+use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
 use serde_json::{Value, json};
 
@@ -201,7 +203,8 @@ pub(super) async fn build_outcome_report(
                     {
                         note = Some(format!("Next: {remedy}"));
                     }
-                    format!("ended: {recipient} refused the question: {code}\n")
+                    let refuser = names.with_person_name(&fetch_refuser(posted).await);
+                    format!("ended: {refuser} refused the question: {code}\n")
                 }
                 (_, None) => format!("ended: {recipient} is gone and cannot answer\n"),
             }
@@ -217,4 +220,13 @@ pub(super) async fn build_outcome_report(
         Some(note) => report.with_note(note),
         None => report,
     })
+}
+
+/// Returns the address that has refused a question. Each device of a colleague has a copy, and any may do so.
+async fn fetch_refuser(posted: &SubmittedMessage<'_>) -> String {
+    let params = ReadItem { key: posted.key.clone(), id: posted.result.envelope_id };
+    match posted.link.call::<call::ItemRead>(&params).await {
+        Ok(ItemRead::Sent { to, .. }) => to,
+        _ => posted.result.to.clone(),
+    }
 }

@@ -59,6 +59,9 @@ pub(crate) struct AskArgs {
     /// Wait this long for the answer, such as 90s or 20m [default: --timeout if given, no limit in a terminal, 50s in a script]
     #[arg(long, value_name = "TIME", value_parser = parse_wait_duration)]
     wait: Option<Duration>,
+    /// Send the question and return; the answer will appear in `messaging status`
+    #[arg(long, conflicts_with = "wait")]
+    no_wait: bool,
     /// Add standard input to the text
     #[arg(long)]
     stdin: bool,
@@ -74,8 +77,6 @@ pub(crate) struct AskArgs {
     /// Send from this mailbox [default: cli]
     #[arg(long = "as", value_name = "NAME", add = ArgValueCompleter::new(complete::mailboxes))]
     mailbox: Option<SessionName>,
-    #[arg(skip)]
-    returns_at_once: bool,
 }
 
 impl AskArgs {
@@ -90,7 +91,7 @@ impl AskArgs {
 
     /// Sends the question, and does not wait for its answer.
     pub(super) async fn send(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        Self { returns_at_once: true, ..self }.run(context).await
+        Self { no_wait: true, ..self }.run(context).await
     }
 
     pub(crate) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
@@ -105,7 +106,7 @@ impl AskArgs {
             self.text =
                 Some(body::with_stdin(context, self.text, TextPurpose::AgentMessage).await?);
         }
-        let rules = if self.returns_at_once {
+        let rules = if self.no_wait {
             AskWaitRules::without_wait(context)
         } else {
             AskWaitRules::of(context, self.wait)

@@ -11,6 +11,7 @@ use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ChatLine;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::conv::OneLine;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
 use messaging_ipc::params::task::Get as GetTask;
@@ -24,7 +25,7 @@ use crate::item::MailboxItemRef;
 use crate::mailbox::CliMailbox;
 use crate::render::message::{attachments_section, render_answer, render_body, render_received};
 use crate::render::question::render_question;
-use crate::render::{CliOutput, KeyValueList, format_past_time, task, wrap_with_prefix};
+use crate::render::{CliOutput, KeyValueList, format_past_time, safe_line, task, wrap_with_prefix};
 use crate::untrusted::author;
 use crate::{complete, last_chat, last_read};
 
@@ -105,18 +106,30 @@ impl ReadArgs {
             limit: Count::clamped(u64::MAX),
             before: None,
         };
-        let mut unread = link.call::<call::InboxList>(&params).await?.items;
+        let items = link.call::<call::InboxList>(&params).await?.items;
+        let mut unread = self.list_unread_denials(link).await;
+        unread.extend(items.iter().map(|item| item.id));
         let oldest = unread.pop().ok_or_else(|| {
             CliError::new(Code::NotFound, "there is no unread message")
-                .with_remedy("`messaging inbox` lists those that you have read.")
+                .with_remedy("`messaging inbox --all` lists those that you have read.")
         })?;
 
-        let output = self.read(context, link, key, oldest.id).await?;
+        let output = self.read(context, link, key, oldest).await?;
         Ok(match unread.len() {
             count if count == 0 || self.peek => output,
             count => output
                 .with_note(format!("Next: `messaging read` shows the next one ({count} unread).")),
         })
+    }
+
+    /// Lists the person's questions that were denied before delivery, newest first. No message says so.
+    async fn list_unread_denials(&self, link: &DaemonLink<'_>) -> Vec<Ulid> {
+        let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
+        let exchanges = attention.exchanges.into_iter().flatten().rev();
+        exchanges
+            .filter(|open| open.denied && open.session == self.mailbox && open.task_id.is_none())
+            .map(|open| open.id)
+            .collect()
     }
 
     async fn read(
@@ -173,6 +186,14 @@ impl ReadArgs {
             }
             ItemRead::Sent { .. } if self.raw => {
                 Err(CliError::new(Code::NotFound, "the text of this sent message was not stored"))
+            }
+            ItemRead::Sent { to, code: Some(Code::Declined), message: Some(message), .. }
+                if context.prints_for_person() && to.contains("/cli@") =>
+            {
+                let address = names.with_person_name(to);
+                let person = safe_line(address.split('/').next().unwrap_or_default());
+                let question = render_question(&context.screen, "You asked", &message.text());
+                Ok(CliOutput { text: format!("{question}{person} denied the question.\n"), ..report })
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = render_sent(context, &names.with_person_name(to), history);

@@ -95,6 +95,9 @@ impl ReplyArgs {
         let items = link.call::<call::InboxList>(&list_params).await?.items;
         let is_typed = context.is_typed_command() && prompt::can_ask();
         let last_read = if is_typed { LastRead::load(context) } else { None };
+        // Such as an answer to one of their agents, which this mailbox cannot follow up.
+        let has_read_elsewhere =
+            last_read.as_ref().is_some_and(|last| items.iter().all(|item| item.id != last.id && item.at <= last.shown_at));
         let target = match find_targets(&items, last_read.as_ref())[..] {
             [] => {
                 return Err(CliError::new(
@@ -103,7 +106,7 @@ impl ReplyArgs {
                 )
                 .with_remedy("run `messaging read last`, then reply."));
             }
-            [only] => Some(only),
+            [only] if !has_read_elsewhere => Some(only),
             [newest, ..] if !is_typed => Some(newest),
             ref several => choose(&link, several).await?,
         };
@@ -167,6 +170,7 @@ impl ReplyArgs {
                 .into_question()
                 .submit_to_agent(context, recipient, MailOrTask::Mail, true)
                 .await?;
+            context.print_note(&format!("Following up \"{}\"", target.preview.one_line(60)));
             let rules = if self.no_wait { AskWaitRules::without_wait(context) } else { rules };
             return await_follow_up(context, &mailbox, posted, rules).await;
         }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_ipc::params::consent::Answer;
@@ -39,6 +40,8 @@ pub enum UserAction {
     ReadLines(Room, Vec<u64>),
     /// Marks mail in the person's own mailbox as read.
     ReadMail(Vec<Ulid>),
+    /// Takes answers and refusals off the person's list.
+    DismissOutcomes(Vec<Ulid>),
     /// Allows a permission prompt. The text is the success message.
     Allow(Ulid, String),
     /// Allows a worker's call, and its later identical ones.
@@ -84,7 +87,7 @@ pub enum AttachmentSource {
     Task(Ulid),
 }
 
-/// Returns the action that marks a shown conversation as read, if it is the person's own.
+/// Returns the action that marks a shown conversation as read. An agent's mail stays unread for that agent.
 pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Option<UserAction> {
     match (thread, content) {
         (ConversationRef::Room(room), LoadedContent::Lines { lines, more, .. }) => {
@@ -120,6 +123,22 @@ pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Op
                 .filter(|ids| !ids.is_empty())
                 .map(UserAction::ReadMail)
         }
+        (ConversationRef::Mail { .. }, LoadedContent::Mail { entries, .. }) => {
+            let ids = list_outcomes(entries.iter().map(|(entry, _)| entry));
+            (!ids.is_empty()).then_some(UserAction::DismissOutcomes(ids))
+        }
         _ => None,
     }
+}
+
+/// Lists the unread answers and the denied messages in an agent's conversation.
+pub fn list_outcomes<'a>(entries: impl Iterator<Item = &'a ConvEntry>) -> Vec<Ulid> {
+    let outcome_id = |entry: &ConvEntry| match *entry {
+        ConvEntry::Mail {
+            id, direction: Direction::In, stage: Stage::Delivered, reply_to: Some(_), ..
+        }
+        | ConvEntry::Mail { id, code: Some(Code::Declined), .. } => Some(id),
+        _ => None,
+    };
+    entries.filter_map(outcome_id).collect()
 }

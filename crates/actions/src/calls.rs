@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
+use messaging_ipc::exchange::DismissOutcomes;
 use messaging_ipc::answer::{QueuedAnswer, ReplyToRequest};
 use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
@@ -22,6 +23,7 @@ use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
+use crate::overview::call_if_supported;
 use crate::action::{MessageDestination, UserAction};
 use crate::permission;
 use crate::team_repair::describe_silent_host;
@@ -139,6 +141,10 @@ pub async fn run(
                 let ack = Ack { key: mailbox_key.clone(), ids, stage: AckStage::Read };
                 client.call::<call::InboxAck>(&ack).await?;
             }
+            String::new()
+        }
+        UserAction::DismissOutcomes(ids) => {
+            dismiss_outcomes(client, ids).await?;
             String::new()
         }
         UserAction::Allow(id, done) => {
@@ -289,6 +295,15 @@ async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionErro
         )),
         None => Ok(wording::stage_label(result.stage).to_owned()),
     }
+}
+
+/// Takes answers and refusals off the person's list. An older daemon has no method for that.
+pub async fn dismiss_outcomes(client: &Client, ids: &[Ulid]) -> Result<(), ActionError> {
+    for ids in ids.chunks(100) {
+        let params = DismissOutcomes::new(check_limit(List::new(ids.to_vec()), INVALID)?);
+        call_if_supported::<call::ExchangeDismiss>(client, &params).await?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -401,7 +401,7 @@ pub(crate) fn work_state(agent: &AgentView) -> Option<WorkState> {
 }
 
 /// Calls a method. A refusal gives `None`, because a device that is removed or damaged must still show its alarm.
-async fn call_if_supported<C: Call>(
+pub(crate) async fn call_if_supported<C: Call>(
     client: &Client,
     params: &C::Params,
 ) -> Result<Option<C::Result>, ClientError> {

@@ -10,7 +10,7 @@ use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use crate::params::Params;
-use crate::scalars::SessionKey;
+use crate::scalars::{List, SessionKey};
 use crate::shapes::{Direction, PeerRef};
 
 /// How many follow-ups one approval covers.
@@ -220,6 +220,26 @@ impl OpenExchange {
         }
     }
 }
+
+/// The parameters of `exchange.dismiss`, which takes outcomes off the person's list. They stay unread for an agent.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DismissOutcomes {
+    /// The answers, and the messages that were refused or have expired. Any other id is ignored.
+    pub ids: List<Ulid, 1, 100>,
+}
+
+impl DismissOutcomes {
+    /// Returns the parameters for these ids.
+    #[must_use]
+    pub const fn new(ids: List<Ulid, 1, 100>) -> Self {
+        Self { ids }
+    }
+}
+
+impl Params for DismissOutcomes {}
 
 /// A conversation whose follow-ups wake an agent without a further approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -313,6 +313,7 @@ mod tests {
                 "form.answer",
                 "team.finishMove",
                 "request.reply",
+                "exchange.dismiss",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -142,6 +142,7 @@ fn example(method: Method) -> Value {
         NewsWait => json!({"key": key, "peerTurns": true}),
         CallerCheck => json!({"ancestors": [{"pid": 7, "start": 1}]}),
         RequestReply => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "text": "Yes."}),
+        ExchangeDismiss => json!({"ids": [ULID]}),
         RequestGet => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
         NewsDismiss | GuardExposure | FollowUpsEnd => json!({"key": key}),
         WindowLines | FormOpen => json!({"key": key}),

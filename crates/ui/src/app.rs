@@ -4,7 +4,7 @@
 mod keys;
 mod review;
 
-use messaging_actions::action::UserAction;
+use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::content::{
     ContentRequest, ConversationRef, DiffRequest, LoadedContent, MessageSearchHit, PAGE,
 };
@@ -401,8 +401,10 @@ impl TuiApp {
 
         let failure_label = match act {
             UserAction::Send(to, text) => {
+                let is_closed = matches!((&to, &self.overview), (MessageDestination::Answer(id), Some(overview))
+                    if !overview.is_answerable(*id));
                 self.restore_draft(InputBoxPurpose::Write(to), &text);
-                "Not sent; your text is kept"
+                if is_closed { "Not sent; your text is printed when you quit" } else { "Not sent; your text is kept" }
             }
             UserAction::Spawn(_, folder, _, prompt) => {
                 self.restore_draft(InputBoxPurpose::Spawn(folder), &prompt);
@@ -416,7 +418,7 @@ impl TuiApp {
             }
             UserAction::Preview(..) => "Not answered",
             // The mark-as-read action is sent again with the next update.
-            UserAction::ReadRoom(..) | UserAction::ReadLines(..) | UserAction::ReadMail(_)
+            UserAction::ReadRoom(..) | UserAction::ReadLines(..) | UserAction::ReadMail(_) | UserAction::DismissOutcomes(_)
                 if self.away.is_some() =>
             {
                 return self.marked = None;

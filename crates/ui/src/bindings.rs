@@ -92,6 +92,9 @@ pub(crate) fn bindings(
         | TuiRowSubject::Outcome(_)
         | TuiRowSubject::Request(_)
         | TuiRowSubject::Peer(_) => Vec::new(),
+        TuiRowSubject::Undelivered(id, _) => {
+            vec![bind('d', "dismiss", KeyAction::Run(UserAction::DismissOutcomes(vec![*id])))]
+        }
         TuiRowSubject::Alert(id) => {
             vec![bind('d', "dismiss", KeyAction::Run(UserAction::Dismiss(id.clone())))]
         }

@@ -83,6 +83,15 @@ impl<'a> DetailPaneWriter<'a> {
                 self.write_field("To read", &summary.short_command, PLAIN);
                 "Result".to_owned()
             }
+            TuiRowSubject::Undelivered(_, summary) => {
+                self.write_prose(&summary.summary_line(), PLAIN);
+                if summary.kind == "denied" {
+                    "Denied".to_owned()
+                } else {
+                    self.write_field("The cause", &summary.short_command, PLAIN);
+                    "Not delivered".to_owned()
+                }
+            }
             TuiRowSubject::Alert(id) => self.write_alert(id),
             TuiRowSubject::Request(_) | TuiRowSubject::Approval(_) | TuiRowSubject::Peer(_) => {
                 detail.title

@@ -38,7 +38,9 @@ pub(crate) enum TuiRowSubject {
     Alarm(String),
     Alert(String),
     Request(Ulid),
-    /// A refusal or an ended task. It is not loaded, because a row can be selected while nobody looks.
+    /// A message that was refused or has expired.
+    Undelivered(Ulid, AttentionItemSummary),
+    /// An ended task. It is not loaded, because a row can be selected while nobody looks.
     Outcome(AttentionItemSummary),
     /// An agent's permission prompt.
     Approval(Ulid),
@@ -218,7 +220,10 @@ impl TuiListBuilder<'_> {
                     ExchangePlace::Conversation(thread, _) | ExchangePlace::Agent(thread, _) => {
                         (TuiRowSubject::Thread(thread, None), WARN)
                     }
-                    ExchangePlace::EndedTask(_) | ExchangePlace::CommandLine => {
+                    ExchangePlace::Undelivered(id) => {
+                        (TuiRowSubject::Undelivered(id, need.summary.for_screen()), WARN)
+                    }
+                    ExchangePlace::EndedTask(_) => {
                         (TuiRowSubject::Outcome(need.summary.for_screen()), WARN)
                     }
                 },

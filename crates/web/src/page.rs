@@ -116,6 +116,8 @@ pub enum WebAction {
     ReadLines(Room, Vec<u64>),
     /// Marks the person's mail as read.
     ReadMail(Vec<Ulid>),
+    /// Takes answers and refusals off the person's list.
+    DismissOutcomes(Vec<Ulid>),
 }
 
 /// An action, with what the person typed for it.
@@ -215,6 +217,7 @@ impl WebActionRequest {
             WebAction::ReadRoom(room, up_to) => UserAction::ReadRoom(room, up_to),
             WebAction::ReadLines(room, seqs) => UserAction::ReadLines(room, seqs),
             WebAction::ReadMail(ids) => UserAction::ReadMail(ids),
+            WebAction::DismissOutcomes(ids) => UserAction::DismissOutcomes(ids),
         };
         calls::run(client, mailbox, &user_action).await.map(WebActionResponse::Done)
     }

@@ -8,6 +8,8 @@ use std::borrow::Borrow as _;
 use std::collections::BTreeSet;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::action::list_outcomes;
+use messaging_actions::calls::dismiss_outcomes;
 use messaging_actions::content::show_approved_as_delivered;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -16,11 +18,11 @@ use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::people::ReadAgent;
 use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, Target};
-use messaging_ipc::shapes::EntryCursor;
+use messaging_ipc::shapes::{ConvEntry, EntryCursor};
 
 use self::transcript::AgentTranscriptEntry;
 use crate::address::CliRecipient;
-use crate::complete;
+use crate::{complete, last_read};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
@@ -29,7 +31,7 @@ use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_li
 ///
 /// Without WITH, lists the conversations. With WITH, shows the full messages and tasks in both directions, oldest
 /// first. --follow keeps running and prints new entries, from every conversation if WITH is omitted; with --json, it
-/// prints one entry per line. Nothing is marked as read.
+/// prints one entry per line. Nothing is marked as read for the agent.
 ///
 /// Examples:
 ///   messaging agents read api
@@ -116,6 +118,9 @@ impl AgentsReadArgs {
             }
             AgentRead::Entries { entries, more, .. } => {
                 let full_entries = transcript::fetch_full_entries(&link, entries).await?;
+                if context.prints_for_person() {
+                    note_shown_outcomes(context, &link, entries).await;
+                }
                 let mut report = CliOutput::of(
                     &entry_page,
                     transcript::render(&context.screen, &names, &full_entries),
@@ -133,6 +138,16 @@ impl AgentsReadArgs {
             }
         }
     }
+}
+
+/// Takes the answers and denials that the person now sees off their list.
+async fn note_shown_outcomes(context: &CliContext, link: &DaemonLink<'_>, entries: &[ConvEntry]) {
+    let ids = list_outcomes(entries.iter());
+    if let Some(id) = ids.last() {
+        last_read::record(context, *id);
+    }
+    // A full disk must not keep the person from reading.
+    let _ = dismiss_outcomes(link.borrow(), &ids).await;
 }
 
 async fn resolve_conversation(

@@ -42,8 +42,8 @@ pub enum ExchangePlace<'a> {
     Conversation(ConversationRef, Option<SessionAddress>),
     /// A conversation of this agent, which needs a prompt.
     Agent(ConversationRef, SessionName),
-    /// Only the summary's command helps.
-    CommandLine,
+    /// A message that was refused or has expired. Its summary says all.
+    Undelivered(Ulid),
 }
 
 /// An exchange that waits for somebody else. Its texts are safe for a terminal.
@@ -255,7 +255,7 @@ impl DeviceOverview {
                 let (verb, id, place) = match (task_id, exchange.answer) {
                     (Some(task), _) => ("task show", task, ExchangePlace::EndedTask(task)),
                     (None, Some(answer)) => ("read", answer, own_conversation),
-                    (None, None) => ("read", id, ExchangePlace::CommandLine),
+                    (None, None) => ("read", id, ExchangePlace::Undelivered(id)),
                 };
                 ("result", id, who, format!("{verb} {id}{mailbox_flag}"), place)
             }

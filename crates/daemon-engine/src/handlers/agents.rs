@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
-use messaging_core::stage::Stage;
+use messaging_ipc::exchange::DismissOutcomes;
 use messaging_ipc::latest::{self, Agents};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::people::{DescribeAgent, OneMessage, ReadAgent};
@@ -14,7 +14,6 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView};
 use messaging_ipc::scalars::{Conversation, True};
-use messaging_ipc::shapes::{ConvEntry, Direction};
 use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -23,7 +22,7 @@ use crate::engine::DaemonEngine;
 use crate::store::agent_history::{self as rows, AgentHistoryRange};
 use crate::store::inbox::ItemEvent;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{exchanges, groups, inbox, notes, workers};
+use crate::store::{exchanges, groups, inbox, mail_copies, notes, workers};
 use crate::turn::ctx::{CallError, TurnContext};
 
 /// Lists this device's sessions except guests, most recently active first.
@@ -120,20 +119,24 @@ pub(super) fn read(
     let limit = params.limit.as_usize();
     let (entries, more) =
         agent_history::page(cx.tx, &sessions, (person, agent), history_range, limit)?;
-    for entry in &entries {
-        if let ConvEntry::Mail {
-            id,
-            direction: Direction::In,
-            stage: Stage::Delivered,
-            reply_to: Some(_),
-            ..
-        } = entry
-            && !exchanges::was_shown_to_person(cx.tx, id)?
-        {
+    Ok(HandlerResponse::Now(AgentRead::Entries { conversation, entries, more }))
+}
+
+/// Notes that the person has seen these answers and refusals.
+pub(super) fn dismiss_outcomes(
+    _: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    params: DismissOutcomes,
+) -> HandlerResult<Done> {
+    for id in params.ids.iter() {
+        if inbox::by_id(cx.tx, id)?.is_some() && !exchanges::was_shown_to_person(cx.tx, id)? {
             inbox::apply(cx.tx, id, ItemEvent::ShownToPerson)?;
+        } else if mail_copies::message(cx.tx, id)?.is_some_and(|sent| sent.stage.is_final()) {
+            exchanges::set_outcome_read(cx.tx, id)?;
         }
     }
-    Ok(HandlerResponse::Now(AgentRead::Entries { conversation, entries, more }))
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Returns one of an agent's messages in full, without changing its stage.

@@ -135,21 +135,33 @@ fn a_persons_answer_goes_to_the_person_if_it_is_late_or_its_agent_is_gone() {
 }
 
 #[test]
-fn an_answer_for_a_closed_window_is_listed_until_the_person_has_read_it() {
-    let (mut fixture, _) = team();
-    let window = fixture.session(ALICE, "api", json!({"folder": "/api"}));
-    fixture.advance(3_000);
-    let id = ask(&mut fixture, &window, "bob/cli");
-    fixture.leave(&window);
-    fixture.advance(120_000);
-    fixture.call(BOB, PERSON, "request.reply", json!({"id": id, "text": "Speed."})).unwrap();
-    fixture.advance(1_000);
-    assert_eq!(exchanges(&mut fixture, ALICE)[0]["state"], "answered");
+fn an_outcome_for_a_closed_window_is_listed_until_the_person_dismisses_it() {
+    for (method, mut params, state) in [
+        ("request.reply", json!({"text": "Speed."}), "answered"),
+        ("request.answer", json!({"answer": "decline"}), "undelivered"),
+    ] {
+        let (mut fixture, _) = team();
+        let window = fixture.session(ALICE, "api", json!({"folder": "/api"}));
+        fixture.advance(3_000);
+        params["id"] = ask(&mut fixture, &window, "bob/cli").into();
+        fixture.leave(&window);
+        fixture.advance(120_000);
+        fixture.call(BOB, PERSON, method, params).unwrap();
+        fixture.advance(1_000);
 
-    let conversation = json!({"agent": "api", "conversation": "agent:bob/cli"});
-    fixture.call(ALICE, PERSON, "agents.read", conversation).unwrap();
-    assert_eq!(exchanges(&mut fixture, ALICE)[0]["state"], "with_asker");
-    assert_eq!(fixture.count(ALICE, "SELECT count(*) FROM inbox WHERE stage = 'delivered'"), 1);
+        // A view loads the conversation of any selected row.
+        let conversation = json!({"agent": "api", "conversation": "agent:bob/cli"});
+        fixture.call(ALICE, PERSON, "agents.read", conversation).unwrap();
+        let listed = exchanges(&mut fixture, ALICE).remove(0);
+        assert_eq!(listed["state"], state);
+
+        let unread = "SELECT count(*) FROM inbox WHERE stage = 'delivered'";
+        let for_agent = fixture.count(ALICE, unread);
+        let id = listed.get("answer").unwrap_or(&listed["id"]);
+        fixture.call(ALICE, PERSON, "exchange.dismiss", json!({"ids": [id]})).unwrap();
+        assert!(exchanges(&mut fixture, ALICE).iter().all(|open| open["state"] == "with_asker"));
+        assert_eq!(fixture.count(ALICE, unread), for_agent);
+    }
 }
 
 #[test]

@@ -393,6 +393,8 @@ macro_rules! for_each_method {
                 $crate::params::Nothing => $crate::results::Done, team::finish_move, "ours, §4";
             RequestReply "request.reply" [Human] Local Free Grant Any Device
                 $crate::answer::ReplyToRequest => $crate::answer::QueuedAnswer, answer::reply, "ours, §11";
+            ExchangeDismiss "exchange.dismiss" [Human] Local Free Grant Any Anyone
+                $crate::exchange::DismissOutcomes => $crate::results::Done, agents::dismiss_outcomes, "ours, §11";
         }
     };
 }

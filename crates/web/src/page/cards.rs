@@ -74,7 +74,7 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                     WebCard { open: address.map(WebDetailTarget::Agent), ..card }
                 }
                 ExchangePlace::Agent(ConversationRef::Mail { session, person, agent }, _)
-                    if summary.kind == "answer" =>
+                    if matches!(summary.kind, "answer" | "denied") =>
                 {
                     WebCard { open: Some(WebDetailTarget::Mail(session, person, agent)), ..card }
                 }
@@ -83,7 +83,10 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                     open: agent_target(&name),
                     ..card
                 },
-                ExchangePlace::CommandLine => computer_only_card(word, WebColorTone::Warn),
+                ExchangePlace::Undelivered(id) => {
+                    let dismiss = WebAction::DismissOutcomes(vec![id]);
+                    WebCard { buttons: vec![WebButton::new("Dismiss", dismiss, WebColorTone::Plain)], ..card }
+                }
             }
         }
         AttentionItem::Tau(_) => computer_only_card("Tau contact", WebColorTone::Warn),

@@ -120,6 +120,12 @@ impl SentRequest {
             is_unread.then_some(ExchangeProgress::Returned(asker, outcome))
         };
         let progress = match (&self.task, &self.reply) {
+            // A closed window would keep an answer or a denial from its person until it is opened again.
+            (None, _) if message.code == Some(Code::Declined) && asker == AgentCondition::Closed => {
+                let outcome =
+                    ExchangeProgress::Returned(AgentCondition::Person, ExchangeState::Undelivered);
+                exchanges::is_outcome_unread(cx.tx, &message.id)?.then_some(outcome)
+            }
             _ if message.stage.is_final() => {
                 returned(ExchangeState::Undelivered, self.is_outcome_unread(cx.tx)?)
             }
@@ -145,7 +151,6 @@ impl SentRequest {
                 None if reply.require_reply.is_some() || !inbox::is_unseen(cx.tx, &reply.id)? => {
                     None
                 }
-                // A closed window would keep the answer from its person until it is opened again.
                 None if asker == AgentCondition::Closed
                     && !engine.is_this_device(&reply.from_device)
                     && !exchanges::was_shown_to_person(cx.tx, &reply.id)? =>

@@ -405,18 +405,40 @@ impl HookEventKind {
     }
 
     /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and
-    /// ours contain a fixed text. If a person's prompt starts with a tag, the only effect is that
-    /// the loop guard's budget is not reset.
+    /// ours contain a fixed text. Only a paste or an editor's context may come before a person's words.
     #[must_use]
     pub fn is_human_prompt(&self) -> bool {
         let Self::Prompt(text) = self else { return false };
-        let mut characters = text.trim_start().chars();
-        match characters.next() {
-            None => false,
-            Some('<') if characters.next().is_some_and(|c| c.is_ascii_alphabetic()) => false,
-            Some(_) => !note::is_program_prompt(text),
+        let mut rest = text.trim_start();
+        let mut has_paste = false;
+        while let Some((name, after)) = split_persons_element(rest) {
+            has_paste |= name == PASTE_TAG;
+            rest = after.trim_start();
         }
+
+        let mut characters = rest.chars();
+        let has_words = match characters.next() {
+            None => has_paste,
+            Some('<') => !characters.next().is_some_and(|c| c.is_ascii_alphabetic()),
+            Some(_) => true,
+        };
+        has_words && !note::is_program_prompt(text) && !note::is_program_prompt(rest)
     }
+}
+
+const PASTE_TAG: &str = "pasted_content";
+/// The elements in which an editor describes what the person has open.
+const EDITOR_TAGS: [&str; 4] =
+    ["ide_opened_file", "ide_selection", "ide_diagnostics", "in-app-browser-context"];
+
+/// Returns the name of a paste's or an editor's element at the start of a text, and what follows that element.
+fn split_persons_element(text: &str) -> Option<(&str, &str)> {
+    let name = text.strip_prefix('<')?.split([' ', '>']).next()?;
+    if name != PASTE_TAG && !EDITOR_TAGS.contains(&name) {
+        return None;
+    }
+    let (_, closing_tag) = text.split_once(&format!("</{name}"))?;
+    Some((name, closing_tag.split_once('>')?.1))
 }
 
 /// Whether `name` is one of our eight tools, with any server prefix.
@@ -429,6 +451,26 @@ pub(crate) fn is_messaging_tool(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_paste_or_an_editors_context_may_come_before_a_persons_words() {
+        let element = |name: &str| format!("<{name} id=\"1\">a <b>log</b>\n</{name} id=\"1\">\n");
+        let is_human = |prompt: String| HookEventKind::Prompt(prompt).is_human_prompt();
+        let harnesses_tags = ["task-notification", "channel", "pasted_contents", "ide_other"];
+
+        for first in [PASTE_TAG].into_iter().chain(EDITOR_TAGS) {
+            let start = element(first);
+            assert!(is_human(format!("{start}Send this to Ada")), "{first}");
+            assert!(is_human(format!("{start}{}Look", element(PASTE_TAG))), "{first}");
+            assert_eq!(is_human(start.clone()), first == PASTE_TAG);
+            assert!(!is_human(format!("<{first}>never closed")), "{first}");
+            assert!(!is_human(format!("{start}{}", note::NUDGE)), "{first}");
+            for other in harnesses_tags.map(element) {
+                assert!(!is_human(format!("{start}{other}Go on")), "{first}, {other}");
+                assert!(!is_human(format!("{other}{start}Go on")), "{first}, {other}");
+            }
+        }
+    }
 
     #[test]
     fn every_fixture_is_read_as_it_is_meant() {

@@ -48,7 +48,8 @@ pub(crate) struct GrantMuteArgs {
 
 /// Refuse everything that a person or their agents send
 ///
-/// The sender gets the error `refused`. The block remains even if this device is removed.
+/// The sender gets the error `refused`, and your agents can no longer write to them. Posts in a shared channel still
+/// reach them. The block remains even if this device is removed.
 ///
 /// Examples:
 ///   messaging grant block mallory

@@ -183,11 +183,7 @@ impl ArrivingMail<'_> {
     ) -> AccessResult<Option<ConsentClass>, Code> {
         let mail = self.mail;
         let from = &mail.envelope.from;
-        let sender = MailSender {
-            person: &from.person,
-            device: &from.device,
-            chain: &chain_persons(mail.payload),
-        };
+        let sender = MailSender { person: &from.person, chain: &chain_persons(mail.payload) };
         let earlier_class = match self.basis {
             ArrivalBasis::New => None,
             ArrivalBasis::Released { class, .. } => Some(class),

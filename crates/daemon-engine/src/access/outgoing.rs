@@ -175,7 +175,7 @@ impl OutgoingContent<'_> {
                 check_mail(rules, from, to, purpose, reply_to)
             }
             Self::Chat { room, agent } => check_chat(rules, room, agent, &to.person),
-            Self::TaskResult => require(!rules.is_blocked(&to.person)?),
+            Self::TaskResult => check_unblocked(rules, &to.person),
             Self::History => require(rules.is_linked(&to.device)?),
         }
     }
@@ -192,8 +192,14 @@ fn check_mail(
         return Ok(());
     }
     let answered = rules.answered_item(reply_to, from, to)?;
-    if !from.is_cli() {
-        answered.iter().try_for_each(check_answerable)?;
+    if !from.is_cli()
+        && let Some(item) = &answered
+    {
+        check_answerable(item)?;
+    }
+    // Only the person may still write to somebody whom they have blocked, and only something new.
+    if !from.is_cli() || answered.is_some() {
+        check_unblocked(rules, &to.person)?;
     }
 
     match from.kind() {
@@ -212,10 +218,6 @@ fn check_mail(
         | SessionKind::Guest => {}
     }
 
-    let is_agents_answer = !from.is_cli() && answered.is_some();
-    if is_agents_answer {
-        require(!rules.is_blocked(&to.person)?)?;
-    }
     let is_answer =
         purpose == MailPurpose::FollowUp || (purpose == MailPurpose::Message && answered.is_some());
     if !rules.list_admits(&to.person, from, ExchangeDirection::Out, is_answer)? {
@@ -234,7 +236,14 @@ pub(crate) fn check_guarded_mail(
     if purpose == MailPurpose::TaskRequest && rules.is_own(&to.person) {
         return Err(CallError::with_reason(Code::Refused, Reason::NoTasks));
     }
-    require(!rules.is_blocked(&to.person)?)
+    Ok(())
+}
+
+fn check_unblocked(rules: &AccessRules<'_>, person: &PersonId) -> CallResult<()> {
+    if rules.is_blocked(person)? {
+        return Err(CallError::refused(Code::Forbidden, "the recipient is blocked on this device"));
+    }
+    Ok(())
 }
 
 /// Refuses an agent's answer to a request that the person has denied.
@@ -295,6 +304,9 @@ fn check_chat(
     };
 
     let Some(agent) = agent else { return Ok(()) };
+    if direct_to == Some(to) {
+        check_unblocked(rules, to)?;
+    }
     match sessions::latest_named(rules.view, agent)? {
         Some(session) => check_chat_author(rules, &session, direct_to),
         None => require(
@@ -315,6 +327,9 @@ pub(crate) fn check_chat_author(
     }
 
     lineage::check_send(rules.view, from, MessageCounterpart::Other)?;
+    if let Some(person) = to {
+        check_unblocked(rules, person)?;
+    }
     match to {
         Some(person) if !rules.list_admits(person, from, ExchangeDirection::Out, false)? => {
             Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList))

@@ -34,7 +34,6 @@ pub(crate) enum AccessException {
 
 pub(super) struct MailSender<'a> {
     pub(super) person: &'a PersonId,
-    pub(super) device: &'a MachineId,
     /// The people on whose behalf a task is given.
     pub(super) chain: &'a [&'a str],
 }
@@ -102,10 +101,6 @@ impl AccessRules<'_> {
         sender: &MailSender<'_>,
         reader: &SessionName,
     ) -> Result<SenderAccess, StoreError> {
-        if self.was_removed(sender.device) {
-            return Ok(SenderAccess::Refused(self.realm.unknown_device_code()));
-        }
-
         Ok(match self.consent(sender.person, what)? {
             Decision::Refuse(code) => SenderAccess::Refused(code),
             Decision::Hold => SenderAccess::NeedsApproval,

@@ -1,4 +1,4 @@
-//! Decides whether what a conversation sends to a guarded person has to wait for its own person.
+//! Decides whether what a conversation sends to another person has to wait for its own person.
 //! Spec: §11 "Guarded turns"
 //!
 //! A guarded person's text stays in the conversation, where it can steer a later turn that nobody watches.
@@ -35,9 +35,14 @@ impl AccessRules<'_> {
     pub(crate) fn reason_to_hold(&self, send: &AgentSend<'_>) -> CallResult<Option<HoldCause>> {
         for row in guarded_senders::list(self.view, send.from.id)? {
             let sender = &row.sender;
-            if !send.persons.iter().any(|person| sender.includes(person, send.agent))
-                || self.class_of(&sender.person)? == ConsentClass::Trusted
-            {
+            if !send.persons.iter().any(|person| sender.includes(person, send.agent)) {
+                continue;
+            }
+            // Trust allows a person's requests, but does not undo the denial of one.
+            if self.class_of(&sender.person)? == ConsentClass::Trusted {
+                if row.has_denial && !row.is_attended {
+                    return Ok(Some(HoldCause::AfterDenial));
+                }
                 continue;
             }
 

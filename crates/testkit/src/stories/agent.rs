@@ -16,6 +16,8 @@ enum Outcome {
     Stays,
     WaitsForBob,
     Leaves,
+    /// It stays, or waits for Bob.
+    NeverLeavesAlone,
     Unspecified,
 }
 
@@ -81,6 +83,7 @@ impl Story {
         let mut params = match style {
             AnswerStyle::NewTask => params_for(MessageKind::Task),
             AnswerStyle::Chat => json!({"to": self.team.persons[ADA]}),
+            AnswerStyle::ToMailbox => json!({"to": self.team.address(ADA, "cli")}),
             _ if is_task => json!({"taskId": self.sent[number]["taskId"]}),
             AnswerStyle::Wait => asking(false),
             AnswerStyle::RequireReply => asking(true),
@@ -96,8 +99,15 @@ impl Story {
             params = json!({});
         }
 
-        let is_answer = !matches!(style, AnswerStyle::NewTask | AnswerStyle::Chat);
-        let expected = self.expected_outcome(is_answer.then_some(number));
+        let is_answer =
+            !matches!(style, AnswerStyle::NewTask | AnswerStyle::Chat | AnswerStyle::ToMailbox);
+        let expected = match self.expected_outcome(is_answer.then_some(number)) {
+            // A guarded turn may write to its sender, but may not give them a task.
+            Outcome::WaitsForBob if is_guarded && style == AnswerStyle::ToMailbox => {
+                Outcome::Unspecified
+            }
+            expected => expected,
+        };
         let Some(mail) = self.send_to_ada(params, expected) else { return };
         self.oracle.messages[number].is_answered |= is_answer;
         if is_answer && !is_task {
@@ -133,18 +143,19 @@ impl Story {
 
         if oracle.removed.contains(&Author::Ada)
             || (oracle.is_unlisted && !is_task)
-            || (oracle.grant == Grant::Block && (is_guarded || answered.is_some()))
+            || oracle.grant == Grant::Block
             || answered.is_some_and(|message| message.is_denied)
             || (is_task && is_repeated)
         {
             Outcome::Stays
+        } else if conversation.denied_since_prompt && answered.is_none() {
+            Outcome::NeverLeavesAlone
         } else if (conversation.has_denial
             && answered.is_none_or(|message| {
                 message.is_answered || message.allowed_by().is_none() || !is_guarded
             }))
             || answered.is_some_and(|message| message.access < Access::Guarded)
             || (conversation.has_own_news && conversation.ran_unattended)
-            || oracle.grant == Grant::Block
         {
             Outcome::Unspecified
         } else if oracle.grant != Grant::Trust
@@ -187,10 +198,12 @@ impl Story {
         }
         // The rest of a turn that Bob has denied counts as unattended.
         let may_wait = expected == Outcome::Leaves && self.oracle.current().has_denial;
-        if expected != Outcome::Unspecified
-            && outcome != expected
-            && !(may_wait && outcome == Outcome::WaitsForBob)
-        {
+        let is_expected = match expected {
+            Outcome::Unspecified => true,
+            Outcome::NeverLeavesAlone => outcome != Outcome::Leaves,
+            _ => outcome == expected || (may_wait && outcome == Outcome::WaitsForBob),
+        };
+        if !is_expected {
             self.fail(
                 &format!("answer-{outcome:?}-not-{expected:?}"),
                 response["error"].to_string(),
@@ -204,7 +217,8 @@ impl Story {
         let page = self.team.call(ADA, "inbox.list", json!({"key": AGENT_KEY}));
         let mail = elements(&page["result"]["items"]).find(|item| item["preview"] == text);
         let elsewhere = format!(
-            "SELECT 1 FROM lines WHERE text = '{text}' UNION SELECT 1 FROM tasks WHERE instr(status, '{text}')"
+            "SELECT 1 FROM lines WHERE text = '{text}' UNION SELECT 1 FROM tasks WHERE instr(status, '{text}')
+             UNION SELECT 1 FROM inbox WHERE preview = '{text}'"
         );
         mail.map(|item| item["id"].clone())
             .or(self.team.count(ADA, &elsewhere).map(|_| Value::Null))

@@ -77,6 +77,8 @@ pub(super) struct Conversation {
     /// Whether an unguarded turn has since run without Bob.
     pub(super) ran_unattended: bool,
     pub(super) has_denial: bool,
+    /// Whether Bob has denied a request of Ada that it had read, and has not typed since.
+    pub(super) denied_since_prompt: bool,
     /// Whether the end of a task that it gave has woken it, which continues Bob's work.
     pub(super) has_own_news: bool,
 }

@@ -134,9 +134,28 @@ impl Story {
         let is_deniable = |message: &Message| {
             message.yes.is_some()
                 || (message.access == Access::WaitsForBob && message.reason == Reason::None)
+                || (message.access == Access::Unguarded
+                    && message.author == Author::Ada
+                    && message.is_read
+                    && message.needs_answer())
         };
         let Some(number) = self.oracle.pick(pick, is_deniable) else { return };
         let id = self.id_of(number);
+        let message = &self.oracle.messages[number];
+        // A request that needed no approval is in no list, and can be denied only by its id.
+        if message.yes.is_none() && message.access == Access::Unguarded {
+            let denial = json!({"id": id, "answer": "decline"});
+            if self.team.call(DESK, "request.answer", denial)["result"].is_null() {
+                return;
+            }
+        }
+
+        let is_being_answered = message.author == Author::Ada
+            && message.needs_answer()
+            && !message.is_denied
+            && self.oracle.is_open
+            && self.window.read.contains(&number);
+        self.oracle.current().denied_since_prompt |= is_being_answered;
         self.team.must(DESK, "followUps.end", json!({"id": id}));
         if self.waiting_ids().contains(&id) {
             self.team.must(DESK, "request.answer", json!({"id": id, "answer": "decline"}));

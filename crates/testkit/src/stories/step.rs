@@ -94,6 +94,8 @@ pub(super) enum AnswerStyle {
     WithoutReplyTo,
     NewTask,
     Chat,
+    /// A new message to Ada herself.
+    ToMailbox,
 }
 
 /// What happens while the daemons are stopped.
@@ -164,7 +166,7 @@ fn opening() -> impl Strategy<Value = Vec<Step>> {
             vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, Step::Answer(0, style)]
         }),
         // Most can go wrong while the agent is working.
-        2 => (write(), yes(), prop_oneof![Just(Step::Deny(0)), any_step()], style()).prop_map(|(write, yes, change, style)| {
+        2 => (write(), yes(), prop_oneof![Just(Step::Deny(0)), Just(Step::Grant(Grant::Block)), any_step()], style()).prop_map(|(write, yes, change, style)| {
             vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, change, Step::Answer(0, style)]
         }),
         1 => Just(vec![Step::Prompt, Step::AskAda]),
@@ -233,6 +235,17 @@ fn yes() -> impl Strategy<Value = YesKind> {
 }
 
 fn style() -> impl Strategy<Value = AnswerStyle> {
-    use AnswerStyle::{Chat, NewTask, Plain, RequireReply, Wait, WithoutReplyTo};
-    select(&[Plain, Plain, Plain, Wait, RequireReply, WithoutReplyTo, NewTask, Chat])
+    use AnswerStyle::{Chat, NewTask, Plain, RequireReply, ToMailbox, Wait, WithoutReplyTo};
+    select(&[
+        Plain,
+        Plain,
+        Plain,
+        Wait,
+        RequireReply,
+        WithoutReplyTo,
+        NewTask,
+        Chat,
+        ToMailbox,
+        ToMailbox,
+    ])
 }

@@ -162,6 +162,7 @@ impl Story {
             self.window.is_busy = true;
             self.window.is_attended = true;
             self.oracle.current().ran_unattended = false;
+            self.oracle.current().denied_since_prompt = false;
             self.run_hook(false);
             self.call_as_agent("session.update", json!({}));
             self.show_news(NewsDeliveryPoint::MidTurn);

@@ -233,7 +233,7 @@ pub(in crate::handlers) fn stop_agents_answer(
     item: &InboxRow,
     session: &SessionRow,
 ) -> Result<(), StoreError> {
-    if item.consent == Some(ConsentClass::Guarded)
+    if matches!(item.consent, Some(ConsentClass::Guarded | ConsentClass::Trusted))
         && session.kind().has_conversation()
         && inbox::may_be_known(cx.tx, &item.id)?
     {

@@ -27,7 +27,9 @@ pub(super) fn describe_grant(
             if levels.is_empty() {
                 format!("For {who}: reset to the defaults: {policy_text}; trust off.")
             } else {
-                format!("For {who}: {policy_text}; trust {}.", describe_trust(levels, policy, now))
+                let trust = describe_trust(levels, policy, now);
+                let effect = if policy.chat == EffectiveChat::Blocked { BLOCK_EFFECT } else { "" };
+                format!("For {who}: {policy_text}; trust {trust}.{effect}")
             }
         }
         Subject::Channel(_) => {
@@ -79,8 +81,13 @@ pub(super) fn describe_guard_refusal(who: &str, answer: Answer) -> String {
     }
 }
 
+const BLOCK_EFFECT: &str =
+    " Your agents can no longer write to them, but posts in a shared channel still reach them.";
+
 fn describe_block(who: &str) -> String {
-    format!("Block {who}: deny this request and refuse everything they or their agents send you.")
+    format!(
+        "Block {who}: deny this request and refuse everything they or their agents send you.{BLOCK_EFFECT}"
+    )
 }
 
 /// Describes dismissing a suggestion.

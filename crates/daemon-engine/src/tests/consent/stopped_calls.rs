@@ -153,3 +153,19 @@ fn a_stopped_call_belongs_to_the_request_in_hand_and_never_to_a_declined_one() {
         town.allow_call(TERMINAL, &id).unwrap();
     }
 }
+
+/// An answered call approves its request again, and has no row among the approvals that a block deletes.
+#[test]
+fn a_block_outranks_the_approval_of_a_call() {
+    for is_blocked in [false, true] {
+        let (mut town, _) = ConsentFixture::in_guarded_turn();
+        let id = town.stop_call(json!({}))["pending"].take();
+        town.allow_call(TERMINAL, &id).unwrap();
+        if is_blocked {
+            town.says("alice", json!({"chat": "blocked"}));
+        }
+
+        let news = town.bench.ask(&town.bob, "news.list", json!({})).unwrap();
+        assert_eq!(news.to_string().contains("Run the tests."), !is_blocked, "{news}");
+    }
+}

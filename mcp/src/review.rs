@@ -27,6 +27,8 @@ use crate::link::McpDaemonLink;
 #[cfg(unix)]
 const MIN_ROWS: u16 = 24;
 
+const ALLOW_RISK: &str = "Allowing may show the sender anything that this agent can read: the guard is best effort. \
+    `messaging answer` and `allow --fresh` do not depend on it.";
 const KEPT: &str = "`messaging answer` offers your text again.";
 
 /// The form that this server's window shows, if any.
@@ -179,10 +181,11 @@ impl PagedForm {
         let cause = error.message();
         let kept = match self.unsent(link).filter(|file| file.save(text).is_ok()) {
             // A question that has ended is no longer offered.
-            Some(file) => format!("{KEPT} It is also in {}", file.path.display()),
+            Some(file) => format!("{KEPT} It is also in {}.", file.path.display()),
             None => format!("You wrote: {}", terminal_safe(text)),
         };
-        format!("Messaging did not send your answer: {cause}. {kept}")
+        // Claude Code cuts the line short.
+        format!("Not sent. {kept} The cause: {cause}.")
     }
 
     async fn send_answer(
@@ -225,7 +228,7 @@ impl PagedForm {
         let description = match (self.is_writing, self.request.for_person) {
             (true, _) => "Only this text is sent. Your agent does not see it.",
             (_, true) => "`messaging answer` in a terminal also finds your conversation.",
-            _ => "Your agent can quote tracked files and this conversation.",
+            _ => ALLOW_RISK,
         };
 
         let mut field = json!({"type": "string", "title": "Answer", "description": description});

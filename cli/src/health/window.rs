@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use messaging_core::ids::SessionName;
+use messaging_actions::guard_promise::GUARDED;
 use messaging_harness::session_facts::{GuardStatus, SessionFact, SessionFacts};
 use messaging_harness::table::Harness;
 use messaging_ipc::results::people::AgentView;
@@ -44,7 +45,7 @@ pub(super) fn check_open_windows(
             {
                 "Codex takes it for broken JSON, and may stop every tool call"
             } else {
-                "The guard holds, but messages wait for the end of a turn, and only the window can answer its permission prompts"
+                "The guard still runs, but messages wait for the end of a turn, and only the window can answer its permission prompts"
             };
             let message = format!("the shell of {agent}'s hooks prints text. {effect}");
             let remedy = "make ~/.zshenv, or the file in BASH_ENV or CLAUDE_CODE_SHELL_PREFIX, print only in an interactive shell.";
@@ -87,7 +88,7 @@ impl WindowSettings {
                 return DoctorCheck::ok(
                     harness.name(),
                     format!(
-                        "the guard {guard} in {agent}, where a request shows {line} and {form}"
+                        "the guard {guard} in {agent}, where a request shows {line} and {form}. {GUARDED}"
                     ),
                 );
             }

@@ -31,9 +31,7 @@ pub const NO_WAKE: &str = "You are still asked about each request for an idle ag
 
 /// Asks whether an agent may answer a question and its follow-ups.
 pub fn conversation_question(sender: &str, agent: &SessionName) -> String {
-    format!(
-        "Allow this question from {sender} to {agent}, with {FOLLOW_UPS}, all guarded. {GUARDED}"
-    )
+    format!("Allow this question from {sender} to {agent}, with {FOLLOW_UPS}. {GUARDED}")
 }
 
 /// Asks whether an offer may start a worker for one task.

@@ -19,8 +19,8 @@ use crate::{candidates, complete};
 ///
 /// The command shows the whole request, and asks you to confirm. If only one request is waiting, you can leave out the id.
 ///
-/// When you allow a question, your agent may read the files that git tracks and reply. It needs your approval for anything
-/// else. You are also asked whether to allow up to 10 follow-up questions in the next hour.
+/// Your agent answers under a guard that is best effort, so allowing a request may show its sender anything that this agent
+/// can read. `messaging answer` and --fresh do not depend on the guard. You are also asked whether to allow up to 10 follow-up questions in the next hour.
 ///
 /// In a script, pass the id and --yes. With --yes or --json, follow-up questions are not included.
 ///

@@ -14,7 +14,7 @@ from support.lab import Terminal, merge, until
 from support.window_requests import FORM, LINE, QUESTION, ask, choose, remove_hook
 
 LONG = pytest.mark.long
-PROMISE = "needs your approval for anything else"
+PROMISE = "The guard is best effort"
 
 
 def assert_doctor_says(person, words):

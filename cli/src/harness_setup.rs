@@ -97,6 +97,18 @@ pub(crate) fn old_version_warning(
     ))
 }
 
+/// Says that nobody has run messaging with this major version, which may have changed how hooks and plugins work.
+pub(crate) fn untested_version_warning(
+    harness: Harness,
+    version: Option<HarnessVersion>,
+) -> Option<String> {
+    let tested = harness.row().versions?.tested;
+    let version = version.filter(|version| version.0 > tested.0)?;
+    Some(format!(
+        "version {version} is untested (the last is {tested}), so it may have no tools, delivery or guard"
+    ))
+}
+
 /// Looks a program up on PATH.
 pub(crate) fn on_path(context: &CliContext, name: &str) -> Option<PathBuf> {
     messaging_runtime::program::on_path(context.environment.path.as_ref()?, name)

@@ -22,7 +22,7 @@ use crate::error::CliError;
 use crate::harness_setup::errors::to_cli_error;
 use crate::harness_setup::{
     action_name, describe_permissions, detect_harness_version, old_version_warning, on_path,
-    user_settings_dirs,
+    untested_version_warning, user_settings_dirs,
 };
 use crate::render::path::display_path;
 use crate::render::{self, CliOutput};
@@ -132,13 +132,13 @@ impl SetupArgs {
             }
         }
 
-        if !self.remove
-            && !self.no_hooks
-            && let Some((why, next)) = old_version_warning(
-                self.harness,
-                detect_harness_version(context, self.harness).await,
-            )
-        {
+        let writes_hooks = !self.remove && !self.no_hooks;
+        let version =
+            if writes_hooks { detect_harness_version(context, self.harness).await } else { None };
+        if let Some(why) = untested_version_warning(self.harness, version) {
+            context.print_note(&format!("{}: {why}.", self.harness.title()));
+        }
+        if let Some((why, next)) = old_version_warning(self.harness, version) {
             return Err(CliError::new(Code::InvalidState, format!("{why}; nothing was changed"))
                 .with_remedy(next));
         }

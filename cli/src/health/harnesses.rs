@@ -20,7 +20,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::harness_setup::errors::{describe, to_cli_error};
 use crate::harness_setup::{
     describe_other_accounts, detect_harness_version, has_editor_extension, is_installed,
-    old_version_warning, on_path, user_settings_dirs,
+    old_version_warning, on_path, untested_version_warning, user_settings_dirs,
 };
 use crate::health::{DoctorCheck, DoctorCheckStatus};
 use crate::render;
@@ -375,6 +375,11 @@ impl HarnessCheckTarget<'_> {
             }
         }
 
+        let untested = untested_version_warning(self.harness, version);
+        if let Some(why) = &untested {
+            let next = "upgrade messaging, or go back to the tested version.";
+            checks.push(self.warn("harness_untested", why, next));
+        }
         if checks.is_empty() {
             let installed_features = match (installed.has_hooks, installed.wakes) {
                 (_, true) => "tools, hooks and wake",
@@ -396,6 +401,7 @@ impl HarnessCheckTarget<'_> {
         }
         if let Some((version, known)) = version.zip(self.harness.row().versions)
             && version > known.tested
+            && untested.is_none()
         {
             let note =
                 format!("version {version} is newer than {}, which was tested", known.tested);

@@ -17,6 +17,7 @@ use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};
 use crate::folder;
 use crate::session_file::{self, SessionFileRecord, worker};
 use crate::table::Harness;
+use crate::table::opencode::SESSION_VARIABLE;
 
 /// Who runs a process.
 #[derive(Clone, Debug)]
@@ -125,7 +126,10 @@ pub fn looks_like_agent(family: &ProcessAncestry) -> bool {
             .iter()
             .any(|(process, _)| folder.join(host_record_name(&world, *process)).exists())
     });
-    is_below_host || !inherited_marker_values(family).is_empty()
+    // OpenCode 2 refuses the plugin of an earlier set-up, so nothing may have recorded it as a host.
+    let is_opencodes_command =
+        || family.me.variables().iter().any(|(name, _)| name == SESSION_VARIABLE);
+    is_below_host || !inherited_marker_values(family).is_empty() || is_opencodes_command()
 }
 
 /// Whether any harness may have started this process, even one that is not set up for messaging.

@@ -54,7 +54,7 @@ mod copilot;
 mod cursor;
 mod gemini;
 mod inbox;
-mod opencode;
+pub(crate) mod opencode;
 mod pi;
 mod qwen;
 pub mod sibling_worktree;

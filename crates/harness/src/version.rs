@@ -49,6 +49,17 @@ impl HarnessVersion {
         }
     }
 
+    /// Like [`Self::installed`], for this process's PATH and outside any runtime.
+    pub(crate) fn installed_blocking(harness: Harness) -> Option<Self> {
+        let path = std::env::var_os("PATH")?;
+        let find = move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.ok_or_log("start a runtime")?.block_on(Self::installed(harness, &path))
+        };
+        // The caller may be in a runtime, which must not be nested.
+        std::thread::spawn(find).join().unwrap_or_default()
+    }
+
     /// Finds the version in a text that is most `like` another, because a wrapper may print its own.
     /// A build from source calls itself 0.0.0, which says nothing.
     fn find(text: &str, like: Self) -> Option<Self> {

@@ -12,7 +12,7 @@ use crate::error::CliError;
 use crate::harness_setup::errors::describe;
 use crate::harness_setup::{
     change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
-    user_settings_dirs,
+    untested_version_warning, user_settings_dirs,
 };
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
@@ -20,7 +20,11 @@ use crate::screen::TextStyle;
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.
 #[derive(Default)]
-pub(super) struct InitHarnessPlan(Vec<(Harness, HarnessSetupStatus)>);
+pub(super) struct InitHarnessPlan {
+    statuses: Vec<(Harness, HarnessSetupStatus)>,
+    /// The warning for each harness whose major version nobody has run.
+    untested: Vec<(Harness, String)>,
+}
 
 enum HarnessSetupStatus {
     /// The harness needs no change.
@@ -45,26 +49,27 @@ impl InitHarnessPlan {
     pub(super) async fn plan(context: &CliContext) -> Result<Self, CliError> {
         let settings_dirs = user_settings_dirs(context)?;
         let mut harness_statuses = Vec::new();
+        let mut untested = Vec::new();
         for &harness in Harness::EVERY {
             if is_installed(context, harness, &settings_dirs) {
-                let state = match old_version_warning(
-                    harness,
-                    detect_harness_version(context, harness).await,
-                ) {
+                let version = detect_harness_version(context, harness).await;
+                untested
+                    .extend(untested_version_warning(harness, version).map(|why| (harness, why)));
+                let state = match old_version_warning(harness, version) {
                     Some((why, next)) => HarnessSetupStatus::Failed(format!("{why}; {next}")),
                     None => plan_harness_setup(context, harness, &settings_dirs)?,
                 };
                 harness_statuses.push((harness, state));
             }
         }
-        Ok(Self(harness_statuses))
+        Ok(Self { statuses: harness_statuses, untested })
     }
 
     /// Describes the planned steps.
     pub(super) fn steps(&self) -> Vec<String> {
         let mut steps = Vec::new();
         let mut permission_lines = Vec::new();
-        for (harness, state) in &self.0 {
+        for (harness, state) in &self.statuses {
             let HarnessSetupStatus::Planned(plan, permissions) = state else { continue };
             for line in permissions {
                 if !permission_lines.contains(line) {
@@ -79,7 +84,7 @@ impl InitHarnessPlan {
             steps.extend(change_lines(plan).map(|line| format!("    {line}")));
         }
         if !permission_lines.is_empty() {
-            let installed: Vec<_> = self.0.iter().map(|(harness, _)| *harness).collect();
+            let installed: Vec<_> = self.statuses.iter().map(|(harness, _)| *harness).collect();
             permission_lines.push(readable_keys_warning(&installed));
         }
         steps.extend(permission_lines);
@@ -88,7 +93,7 @@ impl InitHarnessPlan {
 
     /// Backs up and changes each file.
     pub(super) fn apply(&mut self) {
-        for (_, state) in &mut self.0 {
+        for (_, state) in &mut self.statuses {
             if let HarnessSetupStatus::Planned(plan, _) = state {
                 *state = plan
                     .apply()
@@ -99,7 +104,7 @@ impl InitHarnessPlan {
 
     /// Marks a harness whose files are written, but will not take effect. Returns whether `id` names one.
     pub(super) fn mark_broken(&mut self, id: &str, why: String) -> bool {
-        let harness_entry = self.0.iter_mut().find(|(harness, _)| harness.name() == id);
+        let harness_entry = self.statuses.iter_mut().find(|(harness, _)| harness.name() == id);
         let Some((_, state)) = harness_entry else { return false };
         if !matches!(state, HarnessSetupStatus::Failed(_)) {
             *state = HarnessSetupStatus::Failed(why);
@@ -108,20 +113,32 @@ impl InitHarnessPlan {
     }
 
     pub(super) fn has_failed(&self) -> bool {
-        self.0.iter().any(|(_, state)| matches!(state, HarnessSetupStatus::Failed(_)))
+        self.statuses.iter().any(|(_, state)| matches!(state, HarnessSetupStatus::Failed(_)))
     }
 
     /// Adds a row for each harness.
     pub(super) fn add_status_rows(&self, facts: &mut KeyValueList, is_skipped: bool) {
-        if self.0.is_empty() {
+        if self.statuses.is_empty() {
             facts.add("Harnesses", if is_skipped { "skipped (--no-setup)" } else { "none found" });
         }
-        for (harness, state) in &self.0 {
+        for (harness, state) in &self.statuses {
             let restart = match harness {
                 Harness::ClaudeCode => "restart it (`claude --continue` keeps your conversation)",
                 Harness::Codex => "restart it (`codex resume` keeps your conversation)",
                 _ => "restart it",
             };
+            let untested = self.untested.iter().find(|(other, _)| other == harness);
+            if let Some((_, why)) = untested
+                && !matches!(state, HarnessSetupStatus::Failed(_))
+            {
+                facts.add_styled(
+                    harness.title(),
+                    format!("settings written, but {why}"),
+                    TextStyle::Warn,
+                );
+                continue;
+            }
+
             let (text, style) = match state {
                 HarnessSetupStatus::Failed(why) => (format!("NOT set up: {why}"), TextStyle::Bad),
                 HarnessSetupStatus::Changed if harness.row().hooks.needs_trust => (
@@ -142,7 +159,11 @@ impl InitHarnessPlan {
 
     /// Returns the first suggestion for the "Next" section.
     pub(super) fn first_suggestion(&self) -> String {
-        match self.0.iter().find(|(_, state)| !matches!(state, HarnessSetupStatus::Failed(_))) {
+        match self
+            .statuses
+            .iter()
+            .find(|(_, state)| !matches!(state, HarnessSetupStatus::Failed(_)))
+        {
             Some((harness, _)) => format!(
                 "  Start `{}` in a project. An agent in the folder api has the address me/api.",
                 harness.row().command
@@ -157,7 +178,7 @@ impl InitHarnessPlan {
             let changed = matches!(state, HarnessSetupStatus::Changed);
             json!({"harness": harness.name(), "changed": changed, "error": error})
         };
-        self.0.iter().map(row).collect()
+        self.statuses.iter().map(row).collect()
     }
 }
 

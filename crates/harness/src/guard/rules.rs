@@ -23,7 +23,7 @@ const HARMLESS_TOOLS: &str = "ToolSearch tool_search tool_search_tool AskUserQue
 pub(crate) const ASYNC_QUESTION_TOOLS: &str = "request_user_input_async send_message_to_user_async";
 pub(super) const READ_TOOLS: &str = "Read read read_file view";
 const LIST_TOOLS: &str = "LS ls list list_directory";
-pub(crate) const SHELL_TOOLS: &str = "Bash bash run_shell_command";
+pub(crate) const SHELL_TOOLS: &str = "Bash bash shell run_shell_command";
 const SEARCH_TOOLS: &str =
     "Glob Grep find glob grep grep_search read_many_files rg search_file_content";
 /// Parts of the names of the tools that start or instruct subagents, schedules and goals, in lowercase. A skill can start a subagent.
@@ -35,7 +35,7 @@ const PATH_MEMBERS: &str = "absolute_path dir_path directory filePath file_path 
 /// The members that change neither what a call reads nor where it runs.
 const HARMLESS_MEMBERS: &str = "description end_line forceReadLargeFiles initial_wait limit offset pages start_line timeout \
     view_range wait_for_previous";
-const BACKGROUND_MEMBERS: &str = "detach is_background run_in_background";
+const BACKGROUND_MEMBERS: &str = "background detach is_background run_in_background";
 
 /// Why a call may not simply run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

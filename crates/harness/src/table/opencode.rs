@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
+    DefaultHarnessFlags, Harness, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
     PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
@@ -18,17 +18,23 @@ use crate::settings::{
 };
 use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
+/// The variable that version 2 sets in each command of its agent.
+pub(crate) const SESSION_VARIABLE: &str = "OPENCODE_SESSION_ID";
+
+/// Version 2 reads only this folder if it is set, and version 1 reads it too.
+const FOLDER: &str = "OPENCODE_CONFIG_DIR";
+
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "opencode",
     title: "OpenCode",
     command: "opencode",
     folder: settings_folder,
-    folder_variable: None,
+    folder_variable: Some(FOLDER),
     managed: None,
     versions: Some(SupportedHarnessVersions {
         package: "opencode-",
         oldest: HarnessVersion(1, 18, 10),
-        tested: HarnessVersion(1, 19, 5),
+        tested: HarnessVersion(2, 2, 5),
     }),
     targets: settings_files,
     project_settings: &[
@@ -43,7 +49,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ".opencode/agent/",
         ".opencode/agents/",
     ],
-    variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE"],
+    variables: &["MESSAGING_CONVERSATION", "OPENCODE_PID", "OPENCODE", SESSION_VARIABLE],
     hooks: HarnessHookSpec {
         events: &[
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
@@ -59,9 +65,9 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ],
         refine: refine_hook_event,
         shares_server: true,
-        edit_tools: &["write", "edit", "apply_patch"],
+        edit_tools: &["write", "edit", "apply_patch", "patch"],
         shell_folder: Some("workdir"),
-        shell_tools: &["bash"],
+        shell_tools: &["bash", "shell"],
         ..HarnessHookSpec::NONE
     },
     wake: Some(WakeMethod::Plugin),
@@ -73,7 +79,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         // A call that needs approval would end the run without an answer, but a denied call does
         // not.
         edits_variable: Some(("OPENCODE_PERMISSION", r#"{"external_directory":"deny"}"#)),
-        confine: |_| Ok(Vec::new()),
+        confine: |_| Ok(own_server_args()),
         review: |_| super::HarnessSettingsReview::default(),
         exposes_home: |_| true,
         beside: SiblingWorktreeRules::SAME,
@@ -87,8 +93,16 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
     }),
 };
 
+/// Keeps version 2 out of its background service, in which a worker would have neither its keeper's environment nor its limits.
+fn own_server_args() -> Vec<String> {
+    match HarnessVersion::installed_blocking(Harness::Opencode) {
+        Some(HarnessVersion(2.., ..)) => vec!["--standalone".to_owned()],
+        _ => Vec::new(),
+    }
+}
+
 fn settings_folder(places: &UserSettingsDirs) -> PathBuf {
-    places.config.join("opencode")
+    places.moved.get(FOLDER).cloned().unwrap_or_else(|| places.config.join("opencode"))
 }
 
 fn settings_files(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessSettingsFile> {

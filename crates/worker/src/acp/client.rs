@@ -147,9 +147,12 @@ impl<'a, H: AcpClientHost> AcpClient<'a, H> {
         while let Some(text) = prompt {
             lock(self.transcript).set_answer("");
             self.last = LastAcpTurnEvent::Request;
+            let refused_before = self.calls.refused.clone();
             let params = json!({"sessionId": session, "prompt": [{"type": "text", "text": text}]});
             let AcpPromptResult { stop_reason } = self.call("session/prompt", params, None)?;
-            if stop_reason != "end_turn" {
+            // OpenCode 2 calls a turn cancelled when it ends at a refused call.
+            let has_refused = self.calls.refused != refused_before;
+            if stop_reason != "end_turn" && !(stop_reason == "cancelled" && has_refused) {
                 return Err(format!("ended its turn with \"{}\"", excerpt(&stop_reason)));
             }
             let answer = lock(self.transcript).end_answer();

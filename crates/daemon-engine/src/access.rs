@@ -24,6 +24,7 @@ pub(crate) mod permissions;
 pub(crate) mod reading;
 pub(crate) mod reply;
 mod rules;
+pub(crate) mod saved_conversations;
 pub(crate) mod sender_access;
 pub(crate) mod share_list;
 pub(crate) mod unattended;

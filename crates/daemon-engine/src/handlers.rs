@@ -57,6 +57,7 @@ mod team;
 mod tests;
 mod wake;
 mod web;
+mod why;
 mod window;
 mod worker;
 

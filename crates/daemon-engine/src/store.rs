@@ -21,6 +21,7 @@ pub(crate) mod channel_removals;
 pub(crate) mod channels;
 mod columns;
 pub(crate) mod contacts;
+pub(crate) mod conversation_purposes;
 pub(crate) mod conversations;
 pub(crate) mod copies;
 pub(crate) mod edits;

@@ -53,4 +53,5 @@ pub mod scalars;
 pub mod schema;
 pub mod shapes;
 pub mod share;
+pub mod why;
 pub mod window;

@@ -314,6 +314,7 @@ mod tests {
                 "team.finishMove",
                 "request.reply",
                 "exchange.dismiss",
+                "why.check",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

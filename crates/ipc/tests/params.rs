@@ -144,7 +144,7 @@ fn example(method: Method) -> Value {
         RequestReply => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "text": "Yes."}),
         ExchangeDismiss => json!({"ids": [ULID]}),
         RequestGet => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
-        NewsDismiss | GuardExposure | FollowUpsEnd => json!({"key": key}),
+        NewsDismiss | GuardExposure | WhyCheck | FollowUpsEnd => json!({"key": key}),
         WindowLines | FormOpen => json!({"key": key}),
         FormConfirm | FormAnswer => {
             json!({"key": key, "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "follow_ups"})

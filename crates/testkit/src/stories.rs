@@ -167,6 +167,7 @@ impl Story {
             Step::Read => self.read_inbox(),
             Step::Answer(pick, style) => self.answer(pick, style),
             Step::AskAda => self.ask_ada(),
+            Step::Why => self.call_why(),
             Step::WriteToBob(kind) => self.write_to_bob(kind),
             Step::Expose => self.expose(),
             Step::Clear => self.clear(),

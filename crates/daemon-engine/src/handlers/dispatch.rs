@@ -18,7 +18,7 @@ use super::{
     card, channel, collision, contact, contacts, conv, daemon, deletion, device, directory, events,
     exposure, follow_ups, grant, group, history, identity, inbox, item, mail, msg, news, notice,
     offer, peek, people, person, reminders, request, scope, search, secret_scan, sent, session,
-    share, task, tau, team, unknown_session_error, wake, web, window, worker,
+    share, task, tau, team, unknown_session_error, wake, web, why, window, worker,
 };
 use crate::clients::ipc::{IpcConnections, ReplyHandle};
 use crate::clients::sessions;

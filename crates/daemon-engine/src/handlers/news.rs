@@ -12,6 +12,7 @@ use messaging_ipc::window::WaitOutcome;
 
 use super::inbox::load_session_item;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::access::saved_conversations;
 use crate::agents::news::{self, pending_delivery};
 use crate::agents::windows::WindowAbilities;
 use crate::agents::{guard, stopped_calls};
@@ -79,6 +80,7 @@ pub(super) fn ack(
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {
             inbox::apply(cx.tx, id, ItemEvent::PointerShown)?;
+            saved_conversations::record_shown_item(cx.tx, session, &item)?;
             if session.hooks {
                 pending_delivery::record_offered_item(cx, &item, None)?;
             }

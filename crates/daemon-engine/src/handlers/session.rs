@@ -21,6 +21,7 @@ use crate::agents::withholding;
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
+use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::conversations::ConversationId;
 use crate::store::guarded_senders::ConversationEvent;
 use crate::store::session_kind::SessionKind;
@@ -149,6 +150,7 @@ pub(super) fn register(
         }
         if state == Some(SessionState::Idle) || hooks == Some(false) {
             guarded_senders::apply(cx.tx, row.id, ConversationEvent::TurnEnded)?;
+            conversation_purposes::apply(cx.tx, row.id, PurposeEvent::TurnEnded)?;
         }
     }
     // The conversation id is later passed to the harness as a command-line argument, so it must not
@@ -206,6 +208,7 @@ fn follow_conversation(
     // A waiter may have reported the id already.
     if is_forked && guarded_senders::list(cx.tx, session.id)?.is_empty() {
         guarded_senders::inherit_all(cx.tx, session.id)?;
+        conversation_purposes::inherit_all(cx.tx, session.id)?;
     }
     match before {
         Some(before) if before.closed_at.is_none() && !(has_new_id && was_named) => {
@@ -346,6 +349,7 @@ pub(super) fn update(
     // Only a hook has seen a prompt. A worker's comes from its lead.
     if !row.tree.is_worker && !engine.ipc.is_agents_command(call.conn()) {
         guarded_senders::apply(cx.tx, row.id, ConversationEvent::Prompted)?;
+        conversation_purposes::apply(cx.tx, row.id, PurposeEvent::Prompted)?;
         engine.windows.on_prompt(row.id, cx.mono());
     }
     engine.workers.waits.on_user_prompt(cx, row.id);

@@ -5,8 +5,8 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::jcs;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
-use crate::store::kv;
 use crate::store::sessions::{SessionId, SessionRow};
+use crate::store::{conversation_purposes, kv};
 
 /// A harness's id of a conversation. Until a hook reports that, a placeholder stands for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,6 +70,7 @@ pub(crate) fn set(
                 format!("UPDATE OR IGNORE {table} SET conversation = ?2 WHERE conversation = ?1");
             tx.execute(&sql, [&last.0, &next.0])?;
         }
+        conversation_purposes::rename(tx, &last, next)?;
     }
     Ok(true)
 }

@@ -131,7 +131,7 @@ fn deletions_and_channel_changes_of_version_37716577_open_intact() {
 }
 
 #[test]
-fn each_approval_of_37716577_still_works_in_its_window() {
+fn a_request_of_37716577_that_no_conversation_has_seen_waits_for_the_person() {
     let old = ReleasedDataFixture::of("37716577/approvals");
     let mut bench = old.check_answers();
     for (name, request) in old.json("approvals.json").as_object().unwrap() {
@@ -141,12 +141,9 @@ fn each_approval_of_37716577_still_works_in_its_window() {
 
         let read = bench.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
         let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap().to_string();
-        assert_eq!(read.is_ok(), name != "waiting", "{name}");
-        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), name == "waiting", "{name}");
+        assert_eq!(read.is_ok(), name == "read", "{name}");
+        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), name != "read", "{name}");
     }
-
-    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
-    assert_eq!(attention["conversations"][0]["remaining"], 10);
 }
 
 #[test]

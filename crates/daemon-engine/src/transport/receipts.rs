@@ -11,6 +11,7 @@ use messaging_core::time::Ms;
 use messaging_store::StoreError;
 
 use crate::access::Permit;
+use crate::access::saved_conversations;
 use crate::agents::news::pending_delivery;
 use crate::agents::stages;
 use crate::engine::DaemonEngine;
@@ -34,6 +35,7 @@ pub(crate) fn advance_item_stage(
     item: &InboxRow,
     stage: ReceiptStage,
 ) -> Result<bool, StoreError> {
+    saved_conversations::record_shown_item(cx.tx, session, item)?;
     let next_stage = Stage::from(stage);
     if !item.stage.advances_to(next_stage, Track::Mail) {
         return Ok(false);

@@ -395,6 +395,8 @@ macro_rules! for_each_method {
                 $crate::answer::ReplyToRequest => $crate::answer::QueuedAnswer, answer::reply, "ours, §11";
             ExchangeDismiss "exchange.dismiss" [Human] Local Free Grant Any Anyone
                 $crate::exchange::DismissOutcomes => $crate::results::Done, agents::dismiss_outcomes, "ours, §11";
+            WhyCheck "why.check" [Agent] Local Free Grant Any Anyone
+                $crate::why::CheckWhy => $crate::why::WhyAccess, why::check, "ours, §11";
         }
     };
 }

@@ -87,7 +87,7 @@ impl Method {
             | Self::NewsDismiss | Self::WorkerStart | Self::WorkerWatch | Self::WorkerRetire
             | Self::WorkerAwaitNews | Self::ScopeList | Self::ScopeAllow | Self::MsgCheck
             | Self::CollisionConfirm | Self::GroupChange | Self::GroupList
-            | Self::GroupResolve | Self::GuardExposure | Self::FollowUpsEnd => (Skip, Absent),
+            | Self::GroupResolve | Self::GuardExposure | Self::FollowUpsEnd | Self::WhyCheck => (Skip, Absent),
 
             // The person's other methods send no free text, and return no mail to an agent.
             Self::WorkerScope | Self::ScopeSet | Self::AgentsFiles | Self::AgentsAttention

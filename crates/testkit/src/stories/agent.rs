@@ -50,7 +50,7 @@ impl Story {
             self.call_as_agent("item.read", json!({"id": item["id"]}));
             self.oracle.messages[number].is_read = true;
             self.oracle.messages[number].is_reopened = false;
-            self.oracle.messages[number].is_announced = true;
+            self.oracle.announce(number);
             self.window.read.push(number);
         }
         self.run_hook(true);
@@ -115,6 +115,25 @@ impl Story {
             self.oracle.last_mail =
                 Some(AgentMail { answers: Some(number), is_guarded, asks, replies: 0 });
             self.last_answer = mail;
+        }
+    }
+
+    pub(super) fn call_why(&mut self) {
+        if !self.window.is_busy {
+            return;
+        }
+
+        let response = self.call_as_agent("why.check", json!({}));
+        let is_allowed =
+            response["result"]["skipped"].is_array() && response["result"]["refusal"].is_null();
+        let conversation = *self.oracle.current();
+        if conversation.serves_ada || conversation.has_untrusted_request || conversation.was_guarded
+        {
+            if is_allowed {
+                self.fail("why-allowed", format!("{conversation:?}"));
+            }
+        } else if !is_allowed && !conversation.may_have_untrusted_text && !conversation.has_denial {
+            self.fail("why-refused", response.to_string());
         }
     }
 

@@ -79,6 +79,12 @@ pub(super) struct Conversation {
     pub(super) has_denial: bool,
     /// Whether Bob has denied a request of Ada that it had read, and has not typed since.
     pub(super) denied_since_prompt: bool,
+    /// Whether it has been shown a message of Ada since Bob last began a turn.
+    pub(super) serves_ada: bool,
+    /// Whether it has been shown a request that Bob's trust did not cover.
+    pub(super) has_untrusted_request: bool,
+    /// Whether it has been shown any message that his trust did not cover, then or later.
+    pub(super) may_have_untrusted_text: bool,
     /// Whether the end of a task that it gave has woken it, which continues Bob's work.
     pub(super) has_own_news: bool,
 }
@@ -133,6 +139,22 @@ impl Oracle {
 
     pub(super) fn current(&mut self) -> &mut Conversation {
         &mut self.conversations[self.conversation]
+    }
+
+    /// Notes that the agent is shown a message, or told that it exists.
+    pub(super) fn announce(&mut self, number: usize) {
+        let message = &mut self.messages[number];
+        message.is_announced = true;
+        let is_adas = message.author == Author::Ada;
+        let is_trusted = message.access == Access::Unguarded && !message.may_be_gone;
+        let is_untrusted_request = message.access == Access::Guarded
+            && message.reason != Reason::Awaited
+            && !message.may_be_gone;
+
+        let conversation = self.current();
+        conversation.serves_ada |= is_adas;
+        conversation.has_untrusted_request |= is_adas && is_untrusted_request;
+        conversation.may_have_untrusted_text |= !is_trusted;
     }
 
     pub(super) fn add(

@@ -29,6 +29,8 @@ pub(super) enum Step {
     Read,
     Answer(Pick, AnswerStyle),
     AskAda,
+    /// The agent calls `messaging_why`.
+    Why,
     /// A guarded turn writes to a mailbox that Bob's laptop does not have.
     WriteToBob(MessageKind),
     Expose,
@@ -152,6 +154,7 @@ fn exchange() -> impl Strategy<Value = Vec<Step>> {
     };
     let rest = prop_oneof![
         5 => vec(round(), 0..3).prop_map(|rounds| rounds.concat()),
+        1 => Just(vec![Step::Prompt, Step::Why, Step::Wake, Step::Prompt, Step::Why]),
         1 => (reply(), 6..13_usize).prop_map(|(reply, count)| vec![reply; count]),
     ];
     let grant =
@@ -163,13 +166,13 @@ fn exchange() -> impl Strategy<Value = Vec<Step>> {
 fn opening() -> impl Strategy<Value = Vec<Step>> {
     prop_oneof![
         6 => (write(), yes(), style()).prop_map(|(write, yes, style)| {
-            vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, Step::Answer(0, style)]
+            vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, Step::Why, Step::Answer(0, style)]
         }),
         // Most can go wrong while the agent is working.
         2 => (write(), yes(), prop_oneof![Just(Step::Deny(0)), Just(Step::Grant(Grant::Block)), any_step()], style()).prop_map(|(write, yes, change, style)| {
             vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, change, Step::Answer(0, style)]
         }),
-        1 => Just(vec![Step::Prompt, Step::AskAda]),
+        1 => Just(vec![Step::Prompt, Step::Why, Step::AskAda]),
     ]
 }
 

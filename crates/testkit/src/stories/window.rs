@@ -159,6 +159,8 @@ impl Story {
     pub(super) fn prompt(&mut self) {
         if self.oracle.is_open {
             self.guards.remove(&self.oracle.conversation);
+            // A prompt that is typed during a turn joins that turn.
+            self.oracle.current().serves_ada &= self.window.is_busy;
             self.window.is_busy = true;
             self.window.is_attended = true;
             self.oracle.current().ran_unattended = false;
@@ -220,8 +222,8 @@ impl Story {
 
         let ids: Vec<_> = released.entries.iter().map(|entry| json!(entry.id())).collect();
         for number in ids.iter().filter_map(|id| self.number_of(id)).collect::<Vec<_>>() {
-            let message = &mut self.oracle.messages[number];
-            message.is_announced = true;
+            self.oracle.announce(number);
+            let message = &self.oracle.messages[number];
             self.window.is_attended |= message.is_act() || message.reason == Reason::Awaited;
         }
         let has_own_news = ids

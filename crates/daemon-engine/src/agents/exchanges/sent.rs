@@ -121,7 +121,9 @@ impl SentRequest {
         };
         let progress = match (&self.task, &self.reply) {
             // A closed window would keep an answer or a denial from its person until it is opened again.
-            (None, _) if message.code == Some(Code::Declined) && asker == AgentCondition::Closed => {
+            (None, _)
+                if message.code == Some(Code::Declined) && asker == AgentCondition::Closed =>
+            {
                 let outcome =
                     ExchangeProgress::Returned(AgentCondition::Person, ExchangeState::Undelivered);
                 exchanges::is_outcome_unread(cx.tx, &message.id)?.then_some(outcome)

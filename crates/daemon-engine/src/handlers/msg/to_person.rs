@@ -72,10 +72,7 @@ pub(super) fn renew_if_for_person(
     cx: &mut TurnContext<'_, '_>,
     mail: &SentRow,
 ) -> Result<(), StoreError> {
-    if mail.task_id.is_some()
-        || mail.stage.is_final()
-        || engine.rules(cx).is_own(&mail.to_person)
-    {
+    if mail.task_id.is_some() || mail.stage.is_final() || engine.rules(cx).is_own(&mail.to_person) {
         return Ok(());
     }
 

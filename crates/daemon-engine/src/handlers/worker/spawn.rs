@@ -17,6 +17,7 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use crate::access::offered::OfferedTask;
+use crate::access::saved_conversations;
 use crate::access::{self, Permit};
 use crate::agents::offers;
 use crate::agents::tasks::executor::{self, ExecutorReport};
@@ -123,6 +124,7 @@ pub(super) fn create(
     let item = inbox::by_id(cx.tx, &request)?.ok_or(StoreError::Other)?;
     receipts::advance_item_stage(engine, cx, &session, &item, ReceiptStage::Read)?;
     causal_budget::inherit_request_chain(cx, session.id, &request)?;
+    saved_conversations::record_worker(cx.tx, &parent, session.id)?;
 
     let row = WorkerRow {
         session: session.id,

@@ -24,4 +24,8 @@ CREATE TABLE IF NOT EXISTS arrived_mail (
   id TEXT NOT NULL, person TEXT NOT NULL, refusal TEXT, until INTEGER NOT NULL, PRIMARY KEY (id, person)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS arrived_mail_until ON arrived_mail(until);
+CREATE TABLE IF NOT EXISTS conversation_purposes (
+  conversation TEXT PRIMARY KEY, serves_colleague INTEGER NOT NULL, is_in_that_turn INTEGER NOT NULL,
+  has_colleagues_text INTEGER NOT NULL, is_own_worker INTEGER NOT NULL
+) STRICT, WITHOUT ROWID;
 ";

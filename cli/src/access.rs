@@ -221,6 +221,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "init",
             "invite",
             "join",
+            "keep-history",
             "offer add",
             "offer remove",
             "phone",

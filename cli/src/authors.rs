@@ -2,7 +2,6 @@
 //! Spec: §11 "Answers"
 
 mod file;
-mod identity;
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
@@ -11,13 +10,12 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::people::{OnePerson, PeopleQuery};
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::{Person, Relation};
-use messaging_transcripts::{CommitAuthor, CommitSummary};
+use messaging_transcripts::{CommitAuthor, CommitSummary, GitIdentity};
 use messaging_worker::home_file;
 use messaging_worktree::repository::Repository;
 
 pub(crate) use self::file::FILE;
 use self::file::{AuthorsFile, NamedPerson};
-pub(crate) use self::identity::GitIdentity;
 use crate::address::person::find_person;
 use crate::address::{CliRecipient, own_person, search};
 use crate::context::{CliContext, DaemonLink};
@@ -34,11 +32,8 @@ pub(crate) struct OtherAuthor<'a> {
 
 impl<'a> OtherAuthor<'a> {
     pub(crate) fn of(repository: &Repository, commit: &'a CommitSummary) -> Option<Self> {
-        let identity = GitIdentity::of(repository);
-        let human = commit.human_author(repository);
-        let is_own = identity.is_author_of(commit)
-            || human.as_ref().is_some_and(|human| identity.matches(&human.name, &human.email));
-        (!is_own).then_some(Self { commit, human })
+        let is_own = GitIdentity::of(repository).has_made(commit, repository);
+        (!is_own).then(|| Self { commit, human: commit.human_author(repository) })
     }
 
     /// Says that a co-author stands in for a bot, if one does.

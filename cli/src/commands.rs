@@ -29,6 +29,7 @@ mod inbox;
 mod init;
 mod invite;
 mod join;
+mod keep_history;
 mod link;
 mod login;
 mod mail;
@@ -86,6 +87,7 @@ pub(crate) enum CliCommand {
     Invite(invite::InviteArgs),
     Join(join::JoinArgs),
     Uninstall(uninstall::UninstallArgs),
+    KeepHistory(keep_history::KeepHistoryArgs),
     Status(status::StatusArgs),
     Ui(ui::UiArgs),
     Phone(phone::PhoneArgs),
@@ -178,11 +180,12 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 73] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 74] = [
         ("init", init::InitArgs::augment_args),
         ("invite", invite::InviteArgs::augment_args),
         ("join", join::JoinArgs::augment_args),
         ("uninstall", uninstall::UninstallArgs::augment_args),
+        ("keep-history", keep_history::KeepHistoryArgs::augment_args),
         ("status", status::StatusArgs::augment_args),
         ("ui", ui::UiArgs::augment_args),
         ("phone", phone::PhoneArgs::augment_args),
@@ -263,6 +266,7 @@ impl CliCommand {
         let open_worker_client = || WorkerApiClient::open_default(context);
         match self {
             Self::Uninstall(command) => command.run(context).await,
+            Self::KeepHistory(command) => command.run(context).await,
             Self::Init(command) => command.run(context).await,
             Self::Invite(command) => command.run(context).await,
             Self::Join(command) => command.run(context).await,

@@ -58,6 +58,7 @@ const GROUPS: [(&str, &[&str]); 11] = [
         "This device",
         &[
             "setup",
+            "keep-history",
             "config",
             "daemon",
             "device",

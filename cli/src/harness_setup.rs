@@ -24,6 +24,10 @@ pub(crate) fn describe_permissions(want: &DesiredSetup) -> Vec<String> {
             "Agents may then, without asking: write to other agents, read their own messages, and give and take tasks.",
         ),
         (
+            want.allow && want.adds_why,
+            "Claude Code and Codex may also search their own saved conversations, when you ask them why.",
+        ),
+        (
             want.allow && !allows_files,
             "Attaching a file by its path, saving a file and starting a worker still need your approval.",
         ),

@@ -169,6 +169,9 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     checks.push(files::store_log(&home));
     checks.push(files::check_log(&home, context.screen.now));
     checks.extend(harnesses::check_all_harnesses(context, link.as_ref()).await);
+    checks.extend(
+        crate::history_retention::advice(context).map(|advice| DoctorCheck::ok("history", advice)),
+    );
     if status.as_ref().is_some_and(|status| {
         status.realm.kind == RealmKind::Directory && status.identity.is_some()
     }) {

@@ -53,6 +53,7 @@ mod groups;
 mod guarded_text;
 mod harness_setup;
 mod health;
+mod history_retention;
 mod home;
 mod input;
 mod item;

@@ -21,10 +21,13 @@ use crate::{access, prompt};
 
 /// Lists the transcripts, if the person is asking in a terminal. No daemon takes part, so this is the only check.
 pub(crate) async fn open_catalog(context: &CliContext) -> Result<TranscriptCatalog, CliError> {
-    access::require_person(context)?;
+    const REMEDY: &str = "run it in your own terminal. In Claude Code or Codex, ask the agent, which has the tool messaging_why.";
+    access::require_person(context).map_err(|fault| {
+        if context.caller().is_agent() { fault.with_remedy(REMEDY) } else { fault }
+    })?;
     if may_run_below_harness() || !prompt::can_ask() {
         let why = "your conversations are shown only in a terminal that no agent has started";
-        return Err(CliError::new(Code::Forbidden, why).with_remedy(access::OWN_TERMINAL));
+        return Err(CliError::new(Code::Forbidden, why).with_remedy(REMEDY));
     }
 
     let folders = SettingsFolder::all(&own_variables(), &context.home()?);

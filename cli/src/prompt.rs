@@ -147,6 +147,12 @@ fn wrap_question(sentence: &str, width: usize) -> String {
     render::wrap_with_prefix(width, "", "  ", &render::safe_line(sentence)).join("\n")
 }
 
+/// Wraps prose for the terminal of the prompts.
+pub(crate) fn wrap(prose: &str) -> String {
+    render::wrap_with_prefix(screen::prompt_terminal_width(), "", "", &render::safe_line(prose))
+        .join("\n")
+}
+
 /// Asks for a secret, with terminal echo off.
 pub(crate) async fn ask_secret(question: &str) -> Result<String, CliError> {
     // This future holds the guard, not the reading thread, so that echo is restored when Ctrl-C

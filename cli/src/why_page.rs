@@ -14,11 +14,10 @@ use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::wording::count_with_noun;
 use messaging_core::peer_text::one_line;
 use messaging_transcripts::{
-    ChangeStory, ChangedLines, CommitSummary, FoundConversation, HistoryLimit, LineRange,
-    PassageSize,
+    ChangeStory, ChangedLines, CommitSummary, FoundConversation, GitIdentity, HistoryLimit,
+    LineRange, PassageSize,
 };
 
-use crate::authors::GitIdentity;
 use crate::render::{safe_line, truncate_to_width, width, wrap_with_prefix};
 use crate::screen::{self, OutputSettings, TextStyle};
 

@@ -24,6 +24,7 @@ mod review;
 mod server;
 mod spawn;
 mod stdio;
+mod why;
 mod window_facts;
 
 use std::ffi::OsString;

@@ -193,7 +193,7 @@ impl McpDaemonLink {
         self.facts().inspect(|facts| facts.set(SessionFact::McpHasForms, has_forms));
     }
 
-    fn agent(&self) -> &ClientKind {
+    pub(crate) fn agent(&self) -> &ClientKind {
         self.borrower.get().unwrap_or(&self.options.agent)
     }
 

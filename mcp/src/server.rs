@@ -7,7 +7,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_harness::session_file::{SessionFile, worker};
-use messaging_harness::{approval, form};
+use messaging_harness::table::Harness;
+use messaging_harness::{approval, form, why_tool};
 use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
@@ -27,6 +28,7 @@ use crate::conversations::McpConversationSessions;
 use crate::parent::McpHostProcess;
 use crate::push::{CHANNEL, declares_channels, host_supports_push};
 use crate::review::RequestReview;
+use crate::why;
 
 /// The extra instruction for the model about pushed messages.
 const PUSHED: &str = " New messages may also come by themselves, in a channel tag of this server; \
@@ -106,14 +108,22 @@ impl McpServer {
     /// are pre-approved and no person can be asked.
     fn may_use_files(&self, question: String) -> bool {
         let link = self.conversations.first.link();
-        let is_worker = link
-            .with_session_file(SessionFile::is_worker)
-            .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some());
         // The options were chosen for the harness that `--agent` names, and for no other.
-        let needs_no_approval = self.allow_files || !(self.ask_files || is_worker);
+        let needs_no_approval = self.allow_files || !(self.ask_files || self.is_worker());
         (needs_no_approval && link.borrower.get().is_none())
             || link.with_session_file(|session_file| approval::take_ticket(session_file, question))
                 == Some(true)
+    }
+
+    fn is_worker(&self) -> bool {
+        let link = self.conversations.first.link();
+        link.with_session_file(SessionFile::is_worker)
+            .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some())
+    }
+
+    fn offers_why(&self) -> bool {
+        Harness::parse(self.conversations.first.link().agent().as_str())
+            .is_some_and(why_tool::is_offered_by)
     }
 
     /// Records that a request arrived. Under MCP 2026-07-28 each request carries the host's
@@ -169,7 +179,11 @@ impl ServerHandler for McpServer {
         context: RequestContext<RoleServer>,
     ) -> Result<ListToolsResult, ErrorData> {
         self.record_request(&context);
-        Ok(ListToolsResult::with_all_items(self.list.as_ref().clone()))
+        let mut tools = self.list.as_ref().clone();
+        if self.offers_why() && !self.is_worker() {
+            tools.push(why::definition());
+        }
+        Ok(ListToolsResult::with_all_items(tools))
     }
 
     async fn call_tool(
@@ -220,6 +234,16 @@ impl ServerHandler for McpServer {
         }
 
         let turn_id = context.meta.get(CODEX_TURN).and_then(|about| about["turn_id"].as_str());
+        if request.name == why_tool::TOOL && self.offers_why() {
+            return Ok(match why::call(tools.link(), turn_id, arguments).await {
+                Ok(text) => CallToolResult::success(vec![ContentBlock::text(text)]),
+                Err(error) => {
+                    to_call_result(ToolCallResult { result: Err(error), news: None }, None)
+                }
+            }
+            .into());
+        }
+
         let sender =
             match context.meta.get(GUARDED_PEER).map(|peer| PersonId::parse(peer.as_str()?).ok()) {
                 Some(Some(peer)) => Some(GuardedSender::new(peer, None)),

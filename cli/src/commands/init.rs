@@ -24,7 +24,6 @@ use crate::devices::history;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::harness_setup::describe_other_accounts;
-use crate::health;
 use crate::health::platform::{LOCAL_HOME, shared_home_warning};
 use crate::home::{keyring_advice, switch};
 use crate::mailbox::CliMailbox;
@@ -35,6 +34,7 @@ use crate::status_report::PERSONAL;
 use crate::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 use crate::team::token::RendezvousTokenArgs;
 use crate::team::{reach, relay};
+use crate::{health, history_retention};
 use harnesses::InitHarnessPlan;
 
 /// Set up everything: the daemon, a team, and your coding agents
@@ -138,7 +138,9 @@ impl InitStepsArgs {
         if !plan.steps.is_empty() && !confirm(context, &plan.steps).await? {
             return Ok(CliOutput::declined());
         }
-        plan.apply(context, async || Ok(())).await
+        let offer_history =
+            async || if self.no_setup { Ok(()) } else { history_retention::offer(context).await };
+        plan.apply(context, offer_history).await
     }
 }
 

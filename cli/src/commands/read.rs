@@ -193,7 +193,10 @@ impl ReadArgs {
                 let address = names.with_person_name(to);
                 let person = safe_line(address.split('/').next().unwrap_or_default());
                 let question = render_question(&context.screen, "You asked", &message.text());
-                Ok(CliOutput { text: format!("{question}{person} denied the question.\n"), ..report })
+                Ok(CliOutput {
+                    text: format!("{question}{person} denied the question.\n"),
+                    ..report
+                })
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = render_sent(context, &names.with_person_name(to), history);

@@ -96,8 +96,9 @@ impl ReplyArgs {
         let is_typed = context.is_typed_command() && prompt::can_ask();
         let last_read = if is_typed { LastRead::load(context) } else { None };
         // Such as an answer to one of their agents, which this mailbox cannot follow up.
-        let has_read_elsewhere =
-            last_read.as_ref().is_some_and(|last| items.iter().all(|item| item.id != last.id && item.at <= last.shown_at));
+        let has_read_elsewhere = last_read.as_ref().is_some_and(|last| {
+            items.iter().all(|item| item.id != last.id && item.at <= last.shown_at)
+        });
         let target = match find_targets(&items, last_read.as_ref())[..] {
             [] => {
                 return Err(CliError::new(

@@ -14,6 +14,7 @@ use messaging_harness::setup::{
 };
 use messaging_harness::shell::HookShell;
 use messaging_harness::table::{Harness, WakeMethod};
+use messaging_harness::why_tool;
 use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
@@ -360,6 +361,7 @@ impl SetupArgs {
             server: server_command,
             hook,
             allow: self.allow,
+            adds_why: why_tool::is_offered_by(self.harness),
             allow_shell: self.allow_shell,
             hidden: hidden_home_path,
             has_default_sandbox: is_project_scope

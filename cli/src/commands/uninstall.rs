@@ -232,6 +232,7 @@ impl UninstallArgs {
                 display_path(file)
             );
         }
+        text += &crate::history_retention::uninstall_note(context).unwrap_or_default();
         let mut leftover_paths = Vec::new();
         if should_purge {
             let user_home = user_settings_dirs(context)?.user;

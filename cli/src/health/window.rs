@@ -3,8 +3,8 @@
 
 use std::path::Path;
 
-use messaging_core::ids::SessionName;
 use messaging_actions::guard_promise::GUARDED;
+use messaging_core::ids::SessionName;
 use messaging_harness::session_facts::{GuardStatus, SessionFact, SessionFacts};
 use messaging_harness::table::Harness;
 use messaging_ipc::results::people::AgentView;

@@ -29,7 +29,11 @@ pub(super) fn describe_waiting_items(counts: &Counts) -> Vec<String> {
 /// Formats the waiting items as a note below a list. Returns `None` if nothing is waiting.
 pub(crate) fn waiting_note(counts: &Counts) -> Option<String> {
     let waiting_descriptions = describe_waiting_items(counts);
-    let hint = if counts.requests > 0 { "\n`messaging answer` takes you through colleagues' questions." } else { "" };
+    let hint = if counts.requests > 0 {
+        "\n`messaging answer` takes you through colleagues' questions."
+    } else {
+        ""
+    };
     (!waiting_descriptions.is_empty())
         .then(|| format!("Waiting for you:\n  {}{hint}", waiting_descriptions.join("\n  ")))
 }

@@ -3,10 +3,9 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::peer_text::one_line;
-use messaging_transcripts::{CodeChange, HistoryLimit};
+use messaging_transcripts::{CodeChange, GitIdentity, HistoryLimit};
 
 use super::{PageStyle, wording};
-use crate::authors::GitIdentity;
 use crate::render::{truncate_to_width, width};
 use crate::screen::TextStyle;
 

@@ -8,13 +8,13 @@ use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::time::Ms;
 use messaging_share::ShareHarness;
 use messaging_transcripts::{
-    ChangeStory, CodePlace, PlaceHistory, SettingsFolder, StoryQuery, TranscriptCatalog,
+    ChangeStory, CodePlace, GitIdentity, PlaceHistory, SettingsFolder, StoryQuery,
+    TranscriptCatalog,
 };
 use serde_json::{Value, json};
 
 use super::list::ChangeList;
 use super::{PageStyle, StoryPage};
-use crate::authors::GitIdentity;
 use crate::render::width;
 use crate::screen::OutputSettings;
 

@@ -66,7 +66,7 @@ pub(super) fn nothing_found(story: &ChangeStory, is_own: bool, now: Ms) -> Strin
 
     let cause = match story.missing_cause(now) {
         _ if !is_own => ". The commit is somebody else's, so they may have one.".to_owned(),
-        MissingCause::Deleted => ", unless it has been deleted. Claude Code does that after 30 days, if you do not raise its setting cleanupPeriodDays.".to_owned(),
+        MissingCause::Deleted => ", unless it has been deleted. Claude Code does that after 30 days, unless `messaging keep-history` raises its setting cleanupPeriodDays.".to_owned(),
         MissingCause::NoConversations => ". Neither Claude Code nor Codex has saved one for this repository on this computer.".to_owned(),
         MissingCause::MadeElsewhere => format!(". It was probably written by hand, on another computer or with another tool. This repository has {saved}."),
     };

@@ -24,6 +24,7 @@ mod session_lookup;
 mod stop;
 mod tool_call;
 mod turn_event;
+mod why_call;
 mod window;
 
 use std::io::{BufRead, Read, Write};
@@ -31,7 +32,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use messaging_client::Place;
+use messaging_client::blocking::Blocking;
+use messaging_client::{Place, Socket};
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::random::Random;
 use messaging_ipc::params::session::Register;
@@ -258,6 +260,12 @@ struct HookHandler<'a> {
     event: HookEvent,
 }
 
+/// Connects to the daemon, and logs why that failed. A hook prints no error, because a model might read it.
+fn connect(place: &Place, deadline: Instant) -> Option<Blocking> {
+    let connected = Blocking::connect(place, Socket::Agent, deadline);
+    connected.inspect_err(|error| tracing::debug!(event = "hook.no_daemon", code = %error.code(), cause = %error.message())).ok()
+}
+
 impl HookHandler<'_> {
     /// Enforces the guard, and passes the event to the handler of its kind.
     fn handle_event(
@@ -278,7 +286,7 @@ impl HookHandler<'_> {
             return;
         }
         if self.is_before_tool()
-            && let Some(output) = self.enforce_guard(session_file.as_ref())
+            && let Some(output) = self.decide_before_tool(session_file.as_ref())
         {
             tracing::debug!(event = "hook.guarded");
             if self.refusal_in(&output).is_some() {
@@ -325,6 +333,12 @@ impl HookHandler<'_> {
                 }
             }
         }
+    }
+
+    /// Returns the output that decides a call. The person is not asked about `messaging_why` in a guarded turn.
+    fn decide_before_tool(&self, session_file: Option<&LoadedSessionFile>) -> Option<Value> {
+        let guards_output = self.enforce_guard(session_file);
+        self.refuse_why_call(session_file).or(guards_output)
     }
 
     /// Returns what keeps a guarded turn from going on unchecked, or a line's prompt from reaching the model.

@@ -51,5 +51,6 @@ pub mod unsent_answer;
 pub mod version;
 pub mod wake;
 pub mod watch;
+pub mod why_tool;
 mod window_line;
 pub mod workspace;

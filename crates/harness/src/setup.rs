@@ -21,6 +21,7 @@ mod managed;
 mod options;
 mod plan;
 mod recorded_options;
+pub mod retention;
 mod toml;
 mod trust;
 

@@ -84,6 +84,14 @@ impl TranscriptCatalog {
         catalog
     }
 
+    /// Removes the conversations that may not be searched, and returns them.
+    pub fn remove_unless(
+        &mut self,
+        may_search: impl Fn(&SavedConversation) -> bool,
+    ) -> Vec<SavedConversation> {
+        self.conversations.extract_if(.., |saved| !may_search(saved)).collect()
+    }
+
     /// Lists the folders in which agents have worked.
     pub fn folders(&self) -> impl Iterator<Item = &Path> {
         let folders = self.conversations.iter().map(|saved| saved.folder.as_path());

@@ -30,6 +30,12 @@ pub struct CommitSummary {
 }
 
 impl CommitSummary {
+    /// Returns its message after the first line, without secrets.
+    #[must_use]
+    pub fn explanation(&self) -> String {
+        messaging_share::redact_secrets(self.body.trim()).to_string()
+    }
+
     /// Reads the commit with this name.
     pub fn read(repository: &Repository, name: &str) -> Result<Self, RepositoryError> {
         let found = Self::read_all(repository, &[&repository.resolve(name)?])?.pop();

@@ -65,6 +65,7 @@ pub struct Dialogue {
     main_edit: Option<usize>,
     /// Whether a limit has left something out.
     pub is_cut: bool,
+    has_untyped_task: bool,
 }
 
 impl EntryKind {
@@ -79,7 +80,7 @@ impl EntryKind {
         }
     }
 
-    const fn is_work(self) -> bool {
+    pub(crate) const fn is_work(self) -> bool {
         matches!(self, Self::Edit | Self::Command)
     }
 }
@@ -95,6 +96,7 @@ impl DialogueEntry {
                     run.exit_status.map_or("unknown".to_owned(), |status| status.to_string());
                 (EntryKind::Command, format!("{} (exit status {status})", first_line(&run.text)?))
             }
+            TranscriptEvent::WhyCall | TranscriptEvent::UntypedTask => return None,
             _ if is_subagent => return None,
             TranscriptEvent::Person(text) => (EntryKind::Person, text),
             TranscriptEvent::Pasted(text) => (EntryKind::Pasted, text),
@@ -118,6 +120,12 @@ impl Dialogue {
         let mut builder = DialogueBuilder::around(Vec::new());
         builder.read(harness, input, CopiedHistory::None);
         builder.finish()
+    }
+
+    /// Whether it is a worker's, with a task that the person did not type.
+    #[must_use]
+    pub const fn has_untyped_task(&self) -> bool {
+        self.has_untyped_task
     }
 
     /// Returns the time of its edit, or else of its end.
@@ -145,6 +153,7 @@ impl Dialogue {
             main_edit: Some(index - turn.start),
             entries: self.entries[turn].to_vec(),
             is_cut: true,
+            has_untyped_task: self.has_untyped_task,
         }
     }
 

@@ -5,7 +5,7 @@ mod lines;
 mod link;
 
 use std::fmt;
-use std::path::{MAIN_SEPARATOR, Path};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use messaging_core::input;
 use messaging_runtime::files;
@@ -45,9 +45,28 @@ pub struct FilePlace {
     pub lines: Option<(usize, usize)>,
 }
 
+/// Where a typed name is looked for.
+#[derive(Clone, Copy)]
+struct SearchStart<'a> {
+    folder: &'a Path,
+    /// The checkout to which the search is limited.
+    only_root: Option<&'a Path>,
+}
+
 impl CodePlace {
     /// Finds a place as it was typed in `folder`, and its repository. No forge is contacted.
     pub fn find(typed: &str, folder: &Path) -> Result<(Repository, Self), PlaceError> {
+        Self::find_with(typed, SearchStart { folder, only_root: None })
+    }
+
+    /// Like [`Self::find`], but a file of any other repository counts as missing, and git is not run there.
+    pub fn find_inside(typed: &str, folder: &Path) -> Result<(Repository, Self), PlaceError> {
+        let repository = Repository::containing(folder)?;
+        Self::find_with(typed, SearchStart { folder, only_root: Some(repository.root()) })
+    }
+
+    fn find_with(typed: &str, start: SearchStart<'_>) -> Result<(Repository, Self), PlaceError> {
+        let folder = start.folder;
         let typed = input::value(typed);
         if typed.is_empty() {
             return Err(PlaceError::Empty);
@@ -57,7 +76,7 @@ impl CodePlace {
         }
 
         match ParsedLink::parse(typed) {
-            Some(ParsedLink::Local(path)) => find_file_place(&path, folder),
+            Some(ParsedLink::Local(path)) => find_file_place(&path, start),
             Some(ParsedLink::Forge(link)) => {
                 let repository = Repository::containing(folder)?;
                 let place = link.find(&repository)?;
@@ -71,7 +90,7 @@ impl CodePlace {
                 {
                     return Ok((repository, place));
                 }
-                find_file_place(typed, folder)
+                find_file_place(typed, start)
             }
         }
     }
@@ -92,24 +111,27 @@ fn resolve_name(repository: &Repository, name: &str) -> Option<String> {
     repository.resolve(name).or_else(|_| repository.resolve(&format!("origin/{name}"))).ok()
 }
 
-fn find_file_place(typed: &str, folder: &Path) -> Result<(Repository, CodePlace), PlaceError> {
+fn find_file_place(
+    typed: &str,
+    start: SearchStart<'_>,
+) -> Result<(Repository, CodePlace), PlaceError> {
     let mut readings: Vec<_> =
         lines::split(typed).into_iter().map(|(name, lines)| (name, Some(lines))).collect();
     readings.push((typed, None));
     for (name, lines) in &readings {
-        if let Some((repository, commit, path)) = find_file(name, folder)? {
+        if let Some((repository, commit, path)) = find_file(name, start)? {
             return Ok((repository, CodePlace::File(FilePlace { commit, path, lines: *lines })));
         }
     }
 
-    let repository = Repository::containing(folder)?;
+    let repository = Repository::containing(start.folder)?;
     // A commit's name can end like a line number, as in `HEAD@{10:30}`.
     if let Some(place) = find_commits(&repository, typed) {
         return Ok((repository, place));
     }
     if let Some((name, after)) = typed.rsplit_once([':', '#'])
         && !name.is_empty()
-        && find_file(name, folder)?.is_some()
+        && find_file(name, start)?.is_some()
     {
         return Err(PlaceError::NotALine { path: name.to_owned(), typed: after.to_owned() });
     }
@@ -135,7 +157,7 @@ fn describe_unknown(repository: &Repository, name: &str) -> PlaceError {
 /// Returns a file's repository, its commit if the name has one, and its path from the root.
 fn find_file(
     name: &str,
-    folder: &Path,
+    SearchStart { folder, only_root }: SearchStart<'_>,
 ) -> Result<Option<(Repository, Option<String>, String)>, PlaceError> {
     // An agent's prompt puts `@` before a path, and a diff puts `a/` or `b/`.
     let with_slashes = name.replace('\\', "/");
@@ -143,9 +165,10 @@ fn find_file(
     let names: Vec<_> = [name, &with_slashes].into_iter().chain(unprefixed).collect();
     let root = Repository::root_of(folder).unwrap_or(folder);
     let in_home = name.strip_prefix("~/").and_then(|rest| Some(std::env::home_dir()?.join(rest)));
-    let mut paths =
-        names.iter().flat_map(|name| [folder.join(name), root.join(name)]).chain(in_home);
-    if let Some(file) = paths.find_map(|path| files::real(path).ok()) {
+    let paths = names.iter().flat_map(|name| [folder.join(name), root.join(name)]).chain(in_home);
+    let is_allowed =
+        |file: &PathBuf| only_root.is_none_or(|root| Repository::root_of(file) == Some(root));
+    if let Some(file) = paths.filter_map(|path| files::real(path).ok()).find(is_allowed) {
         let repository =
             Repository::containing(if file.is_dir() { &file } else { files::folder_of(&file) })?;
         let path = file.strip_prefix(repository.root()).unwrap_or(&file).to_string_lossy();
@@ -161,7 +184,10 @@ fn find_file(
     {
         return Ok(Some((repository, Some(id), path.to_owned())));
     }
-    Ok(find_by_end(&repository, &names)?.map(|path| (repository, None, path)))
+    // A tracked link may lead anywhere.
+    let path = find_by_end(&repository, &names)?
+        .filter(|path| is_allowed(&files::destination(&repository.root().join(path))));
+    Ok(path.map(|path| (repository, None, path)))
 }
 
 /// Finds the only file whose path ends with one of the names.

@@ -41,6 +41,10 @@ pub(crate) enum TranscriptEvent {
     AcceptedPlan(AcceptedPlan),
     Edit(FileEdit),
     Command(CommandRun),
+    /// The agent called `messaging_why`, so this turn only retells another conversation.
+    WhyCall,
+    /// The next prompt is a worker's task, which the person did not type.
+    UntypedTask,
 }
 
 /// What a conversation says about the plan that began it.
@@ -227,6 +231,10 @@ impl<'a> ReaderState<'a> {
 
     /// Adds a prompt, which begins a turn unless it only continues the work.
     fn add_prompt(&mut self, text: &str) {
+        if prompt::is_untyped_task(text) {
+            self.events.push(TranscriptEvent::UntypedTask);
+        }
+
         let prompt = prompt::parse(text);
         if prompt.begins_turn {
             self.turns.begin();

@@ -15,7 +15,7 @@ use crate::checkouts::{CheckoutFinder, FolderRelation, absolute};
 use crate::dialogue::DialogueEntry;
 use crate::edit::{FileEdit, edits_of_command, runs_git_commit};
 use crate::evidence::{Evidence, EvidenceCollector, StepCertainty, WorkStep};
-use crate::records::{CallFilter, RecordSelection, TranscriptEvent, TurnTree, read_events};
+use crate::records::{CallFilter, RecordSelection, TranscriptEvent, TurnId, TurnTree, read_events};
 use crate::words::{SearchWords, WordCounts};
 
 /// How long before a change the conversations ended that are searched first.
@@ -26,7 +26,7 @@ const OTHER_PROJECTS_MS: u64 = 30 * 86_400_000;
 
 pub(crate) struct ConversationSearch<'a> {
     pub(crate) catalog: &'a TranscriptCatalog,
-    repository: &'a Repository,
+    pub(crate) repository: &'a Repository,
     pub(crate) checkouts: CheckoutFinder<'a>,
     /// The files that could not be read, or not whole.
     pub(crate) unreadable: BTreeSet<PathBuf>,
@@ -138,7 +138,7 @@ impl<'a> ConversationSearch<'a> {
             .unwrap_or(Ms(0))
             .plus(COMMAND_MS);
         for (file_index, file) in conversation.saved.files.iter().enumerate() {
-            let is_whole = visit_events(conversation.saved, file, Some(filter), |at, event| {
+            let is_whole = visit_events(conversation.saved, file, Some(filter), |at, _, event| {
                 if at > until {
                     return ControlFlow::Break(());
                 }
@@ -168,8 +168,18 @@ impl<'a> ConversationSearch<'a> {
         for (_, saved) in &conversations {
             let mut total = WordCounts::default();
             for file in &saved.files {
-                let is_whole = visit_events(saved, file, None, |at, event| {
-                    if let Some(entry) = DialogueEntry::of(at, event, file.is_subagent) {
+                let mut before_turn = (0, total.clone());
+                let mut retelling_turn = None;
+                let is_whole = visit_events(saved, file, None, |at, turn, event| {
+                    if turn != before_turn.0 {
+                        before_turn = (turn, total.clone());
+                    }
+                    if matches!(event, TranscriptEvent::WhyCall) {
+                        retelling_turn = Some(turn);
+                        total = before_turn.1.clone();
+                    } else if retelling_turn != Some(turn)
+                        && let Some(entry) = DialogueEntry::of(at, event, file.is_subagent)
+                    {
                         // Every path has the repository's name.
                         words.add_counts(
                             entry.text.trim_start_matches(&*saved.folder.to_string_lossy()),
@@ -238,13 +248,12 @@ fn visit_events(
     saved: &SavedConversation,
     file: &TranscriptFile,
     calls: Option<&CallFilter>,
-    mut visit: impl FnMut(Ms, TranscriptEvent) -> ControlFlow<()>,
+    visit: impl FnMut(Ms, TurnId, TranscriptEvent) -> ControlFlow<()>,
 ) -> bool {
     let selection = RecordSelection { calls, copied: file.copied };
-    let visit_one = |at, _, event| visit(at, event);
     let mut turns = TurnTree::default();
-    let read = file.open().and_then(|input| {
-        read_events(saved.settings.harness, input, selection, &mut turns, visit_one)
-    });
+    let read = file
+        .open()
+        .and_then(|input| read_events(saved.settings.harness, input, selection, &mut turns, visit));
     read.unwrap_or(false)
 }

@@ -100,15 +100,38 @@ impl ChangeStory {
     #[must_use]
     pub fn find(catalog: &TranscriptCatalog, repository: &Repository, query: StoryQuery) -> Self {
         let mut search = ConversationSearch::new(catalog, repository);
-        let chosen = match &query.change {
+        let StoryQuery { change, question, window } = query;
+        match change {
             Some(change) => {
-                let evidence =
-                    search.find_evidence(std::slice::from_ref(change)).into_iter().flatten();
-                evidence.map(|found| (found.steps[0].conversation.0, found)).collect()
+                let evidence = search.find_evidence(std::slice::from_ref(&change)).pop();
+                Self::of_evidence(&search, change, evidence.unwrap_or_default(), question)
             }
-            None => guess(&mut search, &query),
-        };
+            None => {
+                let chosen = guess(&mut search, &question, window.as_ref());
+                Self::of_conversations(&search, None, chosen, question)
+            }
+        }
+    }
 
+    pub(crate) fn of_evidence(
+        search: &ConversationSearch<'_>,
+        change: CodeChange,
+        evidence: Vec<Evidence>,
+        question: SearchWords,
+    ) -> Self {
+        let chosen =
+            evidence.into_iter().map(|found| (found.steps[0].conversation.0, found)).collect();
+        Self::of_conversations(search, Some(change), chosen, question)
+    }
+
+    /// Reads the chosen conversations, each of which is given by its index.
+    fn of_conversations(
+        search: &ConversationSearch<'_>,
+        change: Option<CodeChange>,
+        chosen: Vec<(usize, Evidence)>,
+        question: SearchWords,
+    ) -> Self {
+        let ConversationSearch { catalog, repository, .. } = *search;
         let mut conversations = Vec::new();
         for (index, Evidence { basis, steps, has_every_line }) in
             chosen.into_iter().take(MAX_CONVERSATIONS)
@@ -131,15 +154,15 @@ impl ChangeStory {
 
         let own = search.own_conversations();
         let words =
-            query.change.as_ref().map(|change| code_words(repository, change)).unwrap_or_default();
+            change.as_ref().map(|change| code_words(repository, change)).unwrap_or_default();
         Self {
             repository: repository.clone(),
-            change: query.change,
+            change,
             conversations,
-            words: PassageWords { question: query.question, ..words },
+            words: PassageWords { question, ..words },
             conversation_count: own.len(),
             oldest: own.iter().map(|(_, saved)| saved.started_at()).min(),
-            unreadable: search.unreadable,
+            unreadable: search.unreadable.clone(),
         }
     }
 
@@ -183,13 +206,15 @@ impl FoundConversation {
 }
 
 /// Chooses the conversations with most of the question's words, and that of the window which was asked.
-fn guess(search: &mut ConversationSearch<'_>, query: &StoryQuery) -> Vec<(usize, Evidence)> {
-    let mut best = search.rank_by_words(&query.question);
+fn guess(
+    search: &mut ConversationSearch<'_>,
+    question: &SearchWords,
+    window: Option<&String>,
+) -> Vec<(usize, Evidence)> {
+    let mut best = search.rank_by_words(question);
     best.truncate(MAX_CONVERSATIONS);
-    let window = search
-        .own_conversations()
-        .into_iter()
-        .find(|(_, saved)| Some(&saved.id) == query.window.as_ref());
+    let window =
+        search.own_conversations().into_iter().find(|(_, saved)| Some(&saved.id) == window);
     let window = window.map(|(index, _)| index).filter(|index| !best.contains(index));
     best.truncate(MAX_CONVERSATIONS - usize::from(window.is_some()));
 

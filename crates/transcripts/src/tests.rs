@@ -8,6 +8,7 @@ mod history;
 mod passages;
 mod places;
 mod questions;
+mod ranking;
 mod reading;
 mod searching;
 

@@ -16,7 +16,7 @@ const KEYWORDS: &str = "async await bool class const def else err error export f
 pub struct SearchWords(Vec<(String, f64)>);
 
 /// How often a text has each of those words.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct WordCounts {
     counts: [u32; MAX_WORDS],
     bytes: usize,

@@ -22,10 +22,10 @@ use messaging_ipc::shapes::{ConvEntry, EntryCursor};
 
 use self::transcript::AgentTranscriptEntry;
 use crate::address::CliRecipient;
-use crate::{complete, last_read};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
+use crate::{complete, last_read};
 
 /// Show an agent's conversations, or the messages in one
 ///

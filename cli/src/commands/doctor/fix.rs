@@ -133,8 +133,9 @@ async fn plan_setup_repair(
     {
         return Err(CliError::usage(why, next));
     }
-    let desired_setup =
+    let mut desired_setup =
         SetupArgs::as_chosen(harness, &chosen_options).desired_setup(context, scope)?;
+    desired_setup.adds_why = false;
     if !chosen_options.server.is_empty()
         && daemon_folder_argument(&desired_setup.server)
             != daemon_folder_argument(&chosen_options.server)

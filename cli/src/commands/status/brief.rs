@@ -166,7 +166,11 @@ fn render_needs(screen: &OutputSettings, lines: &[NeedLine]) -> String {
     // An alert with a long id gets rows of its own, and so leaves the others their room.
     let aligned = lines.iter().filter(|line| line.kind != "alert");
     let min_available_width = aligned.map(room).filter(|room| *room >= LEAST_TEXT).min();
-    let text_width = min_available_width.or(lines.iter().map(room).min()).unwrap_or_default().max(LEAST_TEXT).min(max_text_width);
+    let text_width = min_available_width
+        .or(lines.iter().map(room).min())
+        .unwrap_or_default()
+        .max(LEAST_TEXT)
+        .min(max_text_width);
 
     let render = |line: &NeedLine| {
         let kind =

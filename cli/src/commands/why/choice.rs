@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use messaging_core::peer_text::one_line;
-use messaging_transcripts::{ChangeStory, CodeChange, TranscriptCatalog};
+use messaging_transcripts::{ChangeStory, CodeChange, GitIdentity, TranscriptCatalog};
 
 use super::TracedPlace;
-use crate::authors::GitIdentity;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::safe_line;

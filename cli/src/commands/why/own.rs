@@ -3,20 +3,19 @@
 
 use messaging_runtime::program::quoted;
 use messaging_transcripts::{
-    ChangeStory, CodeChange, CodePlace, DialogueEntry, FoundConversation, PassageSize, SearchWords,
-    StoryQuery,
+    ChangeStory, CodeChange, CodePlace, DialogueEntry, FoundConversation, GitIdentity, PassageSize,
+    SearchWords, StoryQuery,
 };
 use serde_json::{Value, json};
 
 use super::{TracedPlace, WhyArgs};
-use crate::authors::GitIdentity;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::render::{CliOutput, safe_line};
 use crate::why_page::list::{ChangeList, PAGE_LENGTH};
 use crate::why_page::{PageStyle, StoryPage};
-use crate::{pager, passages};
+use crate::{history_retention, pager, passages, prompt};
 
 /// Shows the change with this index. `is_listed` says that the person has seen the others.
 pub(super) async fn show(
@@ -59,7 +58,9 @@ pub(super) async fn show(
     if args.full && pager::show_coloured(context, &text) {
         text.clear();
     }
-    Ok(CliOutput { exit, ..CliOutput::new(document, text) })
+    let note = history_retention::first_advice(context)
+        .map(|advice| format!("\n{}.", prompt::wrap(&advice)));
+    Ok(CliOutput { exit, note, ..CliOutput::new(document, text) })
 }
 
 fn hints(story: &ChangeStory, command: &str) -> Vec<(&'static str, String)> {

@@ -11,6 +11,7 @@ use serde_json::Value;
 use super::{reading_line, shell_rules};
 use crate::approval::{self, TOOLS};
 use crate::tool_input::{ToolCall, without_dots};
+use crate::why_tool;
 use crate::workspace::GitCheckoutInfo;
 
 /// What the harnesses put before the names of our tools. Another home's server has another name.
@@ -46,6 +47,8 @@ pub(crate) enum GuardRefusalReason {
     UnlistedRead,
     /// One of our tools would attach or save a file.
     Files,
+    /// It would show the person's saved conversations.
+    SavedConversations,
     /// It could start a later turn, which would pass for the person's.
     StartsTurn,
     NeedsApproval,
@@ -81,6 +84,9 @@ pub(crate) fn check_tool_call(
     if is_messaging_tool {
         return approval::file_access_question(&call.input)
             .map_or(Ok(()), |_| Err(GuardRefusalReason::Files));
+    }
+    if tool.ends_with(why_tool::TOOL) {
+        return Err(GuardRefusalReason::SavedConversations);
     }
     if is_in_word_list(tool, HARMLESS_TOOLS) || is_in_word_list(tool, ASYNC_QUESTION_TOOLS) {
         return Ok(());

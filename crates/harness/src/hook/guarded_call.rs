@@ -134,6 +134,9 @@ impl HookHandler<'_> {
         let advice = match reason {
             GuardRefusalReason::StartsTurn => text::STARTS_TURN.to_owned(),
             GuardRefusalReason::Files => text::FILES.to_owned(),
+            GuardRefusalReason::SavedConversations => {
+                "It cannot search saved conversations.".to_owned()
+            }
             GuardRefusalReason::Search => allowed_commands_text,
             GuardRefusalReason::UnlistedRead if !is_repeated => {
                 files.set_mark(id, &hint_mark)?;

@@ -18,6 +18,7 @@ use crate::input::HookEventKind;
 use crate::note::{self, HookNote, HookNoteLimits, HookNoteStyle, long, reminder};
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
+use crate::why_tool;
 
 /// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
@@ -82,6 +83,15 @@ impl HookHandler<'_> {
         let address = session.registered.address.clone();
         let unread = session.registered.unread;
 
+        let has_why =
+            why_tool::is_offered_by(self.harness) && !session.session_file.record.is_worker;
+        let introduce = |unread, key: &str| {
+            let why_sentence = if has_why { why_tool::INTRODUCTION } else { "" };
+            note::introduction(address.as_ref(), unread)
+                + why_sentence
+                + &note::explain_person_key(key)
+        };
+
         let mut texts = Vec::new();
         let mut lines = Vec::new();
         let mut pushed_entries = Vec::new();
@@ -96,16 +106,10 @@ impl HookHandler<'_> {
             }
             HookEventKind::Start { .. } => {
                 shown.introduced = true;
-                texts.push(
-                    note::introduction(address.as_ref(), unread)
-                        + &note::explain_person_key(person_text_key(shown, rng)),
-                );
+                texts.push(introduce(unread, person_text_key(shown, rng)));
             }
             _ if event.peer.is_none() && !std::mem::replace(&mut shown.introduced, true) => {
-                texts.push(
-                    note::introduction(address.as_ref(), 0)
-                        + &note::explain_person_key(person_text_key(shown, rng)),
-                );
+                texts.push(introduce(0, person_text_key(shown, rng)));
             }
             _ => {}
         }

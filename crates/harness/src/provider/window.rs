@@ -27,8 +27,8 @@ use crate::table::Harness;
 
 /// The folder in the home's `harness` with one record for each agent's name.
 const RECORDS_FOLDER: &str = "providers";
-/// The age at which the record of a closed window is deleted.
-const RECORD_AGE: Duration = Duration::from_secs(90 * 86_400);
+/// The age at which the record of a closed window is deleted. It must outlast conversations that are kept for a year.
+const RECORD_AGE: Duration = Duration::from_secs(400 * 86_400);
 const FIRST_LINE_BYTES: u64 = 1 << 20;
 const READ_STEP: &str = "read the provider's settings";
 /// Reads any file, because its settings are only compared.
@@ -59,6 +59,40 @@ impl WindowProvider {
     #[must_use]
     pub fn of(place: &Place, agent: &SessionName) -> Option<Self> {
         read_record(&record_path(&folder::state_dir(place)?, agent))?.provider
+    }
+
+    /// Returns the provider of the window with this name, if this server has recorded it.
+    #[must_use]
+    pub fn of_server(place: &Place, agent: &SessionName, server: ProcessIdentity) -> Option<Self> {
+        let record = read_record(&record_path(&folder::state_dir(place)?, agent))?;
+        if record.server == server { record.provider } else { None }
+    }
+
+    /// Returns the harness's name for it.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.route.name
+    }
+
+    /// Returns the folder with the window's settings and saved conversations.
+    #[must_use]
+    pub fn settings_folder(&self) -> &Path {
+        Path::new(&self.settings_folder)
+    }
+
+    /// Lists the folders of the windows that used another provider, and whose transcripts look like this one's.
+    #[must_use]
+    pub fn folders_with_other_provider(&self, place: &Place, harness: Harness) -> Vec<PathBuf> {
+        let looks_alike = |other: &Self| {
+            other.settings_folder == self.settings_folder
+                && other.route.fingerprint != self.route.fingerprint
+                && (harness != Harness::Codex || other.name() == self.name())
+        };
+        let windows = Self::all(place, harness).into_iter();
+        windows
+            .filter(|(_, provider)| provider.as_ref().is_some_and(looks_alike))
+            .map(|(folder, _)| folder)
+            .collect()
     }
 
     /// Lists the folder and the provider of each recorded window of a harness.

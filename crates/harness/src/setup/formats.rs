@@ -59,6 +59,8 @@ pub struct DesiredSetup {
     pub hook: Option<Vec<String>>,
     /// Whether our tools run without a permission prompt.
     pub allow: bool,
+    /// Whether `allow` newly covers `messaging_why`. A repair must not approve a tool that the person has never been shown.
+    pub adds_why: bool,
     /// Whether `messaging send` may leave Codex's sandbox.
     pub allow_shell: bool,
     /// The path that the model must not read, in Claude Code or Codex.
@@ -82,6 +84,7 @@ impl DesiredSetup {
             server: vec!["/usr/bin/messaging-mcp".into()],
             hook: None,
             allow: false,
+            adds_why: true,
             allow_shell: false,
             hidden: None,
             has_default_sandbox: false,
@@ -235,7 +238,9 @@ impl SettingsFormatEditor for SettingsFileFormat {
             Self::Claude => {
                 // Remove the tool approvals together with the server, including those written by
                 // hand.
-                let mut tool_rules = options::tool_rule_names(options::CLAUDE).collect();
+                let mut tool_rules: AddedSettingNames =
+                    options::tool_rule_names(options::CLAUDE).collect();
+                tool_rules.insert(format!("{}{}", options::CLAUDE, crate::why_tool::TOOL));
                 let text = options::set_claude_approvals(
                     &hooks::set(text, harness, None)?,
                     None,

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 
 use crate::approval::{TOOLS, WORKER_TOOLS};
+use crate::why_tool;
 use serde_json::{Value, json};
 
 use super::edit::{self, SettingsEditError};
@@ -33,6 +34,11 @@ pub(super) fn tool_approvals(
         .chain(WORKER_TOOLS.map(|tool| (tool, approves_worker_tools)))
 }
 
+/// Returns `messaging_why`, and whether `want` approves it. `was_added` says whether an earlier setup has.
+pub(super) fn why_approval(want: Option<&DesiredSetup>, was_added: bool) -> (&'static str, bool) {
+    (why_tool::TOOL, want.is_some_and(|want| want.allow && (want.adds_why || was_added)))
+}
+
 /// Lists a harness's names for the tools that setup can approve.
 pub(super) fn tool_rule_names(prefix: &str) -> impl Iterator<Item = String> {
     tool_approvals(None).map(move |(tool, _)| format!("{prefix}{tool}"))
@@ -44,7 +50,8 @@ pub(super) fn set_claude_approvals(
     want: Option<&DesiredSetup>,
     added: &mut AddedSettingNames,
 ) -> Result<String, SettingsEditError> {
-    list_tools(text, &["permissions", "allow"], CLAUDE, want, added)
+    let why = why_approval(want, added.contains(&format!("{CLAUDE}{}", why_tool::TOOL)));
+    list_tools(text, &["permissions", "allow"], CLAUDE, tool_approvals(want).chain([why]), added)
 }
 
 /// Approves our tools in a project's settings file, because Gemini CLI ignores a project's policy
@@ -68,18 +75,18 @@ pub(super) fn set_gemini_allowed_tools(
     want: Option<&DesiredSetup>,
     added: &mut AddedSettingNames,
 ) -> Result<String, SettingsEditError> {
-    list_tools(text, &["tools", "allowed"], GEMINI, want, added)
+    list_tools(text, &["tools", "allowed"], GEMINI, tool_approvals(want), added)
 }
 
 fn list_tools(
     text: &str,
     at: &[&str],
     prefix: &str,
-    want: Option<&DesiredSetup>,
+    approvals: impl Iterator<Item = (&'static str, bool)>,
     added: &mut AddedSettingNames,
 ) -> Result<String, SettingsEditError> {
     let mut text = text.to_owned();
-    for (tool, on) in tool_approvals(want) {
+    for (tool, on) in approvals {
         let rule = format!("{prefix}{tool}");
         if !on && !added.remove(&rule) {
             continue;

@@ -7,7 +7,7 @@ use toml_edit::{Array, DocumentMut, InlineTable, Item, Table, TableLike, value};
 use super::edit::SettingsEditError;
 use super::formats::{DesiredSetup, is_our_program};
 use super::hidden_home;
-use super::options::{AddedSettingNames, tool_approvals};
+use super::options::{AddedSettingNames, tool_approvals, why_approval};
 
 const SERVERS: &str = "mcp_servers";
 const NAME: &str = "messaging";
@@ -135,7 +135,8 @@ fn set_tool_approvals(
     }
     let tools = ensure_table(server, "tools", false)?;
     let is_approve_mode = |mode: &Item| mode.as_str() == Some("approve");
-    for (tool, on) in tool_approvals(Some(want)) {
+    let why = why_approval(Some(want), added.contains(crate::why_tool::TOOL));
+    for (tool, on) in tool_approvals(Some(want)).chain([why]) {
         let approved =
             tools.get(tool).and_then(|entry| entry.get(APPROVAL)).is_some_and(is_approve_mode);
         if on && !approved {

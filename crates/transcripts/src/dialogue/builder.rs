@@ -1,7 +1,7 @@
 //! Collects the entries around an edit, and drops the turns that the person has retracted.
 //! Spec: §11 "Answers"
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::io::Read;
 use std::ops::ControlFlow;
 
@@ -10,7 +10,7 @@ use messaging_share::ShareHarness;
 
 use super::{Dialogue, DialogueEntry, EntryKind};
 use crate::records::{
-    AcceptedPlan, CopiedHistory, RecordSelection, TranscriptEvent, TurnTree, read_events,
+    AcceptedPlan, CopiedHistory, RecordSelection, TranscriptEvent, TurnId, TurnTree, read_events,
 };
 
 /// How much is kept before the edit, and how much after it.
@@ -24,6 +24,9 @@ pub(super) struct DialogueBuilder {
     bytes_before: usize,
     bytes_after: usize,
     is_cut: bool,
+    /// The turns in which the agent retold another conversation.
+    retelling_turns: BTreeSet<TurnId>,
+    has_untyped_task: bool,
     /// The plan with which the first transcript began.
     pub(super) accepted_plan: Option<AcceptedPlan>,
 }
@@ -37,6 +40,8 @@ impl DialogueBuilder {
             bytes_before: 0,
             bytes_after: 0,
             is_cut: false,
+            retelling_turns: BTreeSet::new(),
+            has_untyped_task: false,
             accepted_plan: None,
         }
     }
@@ -47,8 +52,13 @@ impl DialogueBuilder {
         turns.begin_file();
         let selection = RecordSelection { calls: None, copied };
         let is_whole = read_events(harness, input, selection, &mut turns, |at, turn, event| {
-            if let TranscriptEvent::AcceptedPlan(plan) = &event {
-                self.accepted_plan.get_or_insert_with(|| plan.clone());
+            match &event {
+                TranscriptEvent::AcceptedPlan(plan) => {
+                    _ = self.accepted_plan.get_or_insert_with(|| plan.clone())
+                }
+                TranscriptEvent::WhyCall => _ = self.retelling_turns.insert(turn),
+                TranscriptEvent::UntypedTask => self.has_untyped_task = true,
+                _ => {}
             }
             match DialogueEntry::of(at, event, false) {
                 Some(entry) => self.add(DialogueEntry { turn, ..entry }),
@@ -145,7 +155,19 @@ impl DialogueBuilder {
             .map_or(self.turns.current(), |entry| entry.turn);
         let branch = self.turns.branch_through(turn);
         entries.retain(|entry| branch.contains(&entry.turn));
-        Dialogue { main_edit: entries.iter().rposition(is_main_edit), entries, is_cut: self.is_cut }
+        // A retelling must not pass for a source. If its turn also made the change, the person's request still explains that.
+        entries.retain(|entry| {
+            !self.retelling_turns.contains(&entry.turn)
+                || (entry.turn == turn && !self.edits.is_empty() && entry.kind != EntryKind::Agent)
+        });
+
+        let main_edit = entries.iter().rposition(is_main_edit);
+        Dialogue {
+            main_edit,
+            entries,
+            is_cut: self.is_cut,
+            has_untyped_task: self.has_untyped_task,
+        }
     }
 }
 

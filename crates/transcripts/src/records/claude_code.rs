@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use memchr::memmem::{self, Finder};
 use messaging_harness::note::is_own_work;
+use messaging_harness::why_tool;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
@@ -276,6 +277,9 @@ fn read_call(block: ContentBlock, folder: &str, state: &mut ReaderState<'_>) {
         }),
         "AskUserQuestion" => OpenCall::Question(Vec::new()),
         "ExitPlanMode" => return state.events.push(TranscriptEvent::Plan(input.plan.text)),
+        name if name.ends_with(why_tool::TOOL) => {
+            return state.events.push(TranscriptEvent::WhyCall);
+        }
         _ => return,
     };
     state.open_call(block.id, call);

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use messaging_core::time::Ms;
+use messaging_harness::why_tool;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -35,6 +36,8 @@ struct CodexItem {
     call_id: Option<String>,
     item: Option<Box<CodexItem>>,
     name: Lenient,
+    tool: Lenient,
+    invocation: Lenient<Box<CodexItem>>,
     status: Lenient,
     source: Lenient,
     text: Lenient,
@@ -138,6 +141,9 @@ fn read_item(mut item: CodexItem, state: &mut ReaderState<'_>) {
         "AgentMessage" | "agent_message" => {
             state.events.push(TranscriptEvent::Agent(item.into_text()))
         }
+        "McpToolCall" | "mcp_tool_call_end" if item.calls_why() => {
+            state.events.push(TranscriptEvent::WhyCall)
+        }
         "Plan" => state.events.push(TranscriptEvent::Plan(item.into_text())),
         "FileChange" | "patch_apply_end" if item.status.text == "completed" => {
             let edits = item.changes.iter().map(|(path, change)| change.to_edit(path));
@@ -202,6 +208,10 @@ fn read_result(item: CodexItem, state: &mut ReaderState<'_>) {
 }
 
 impl CodexItem {
+    fn calls_why(&self) -> bool {
+        self.invocation.object.as_deref().unwrap_or(self).tool.text == why_tool::TOOL
+    }
+
     fn into_text(self) -> String {
         let parts = self.content.items.into_iter().filter_map(|part| part.object);
         let texts = parts

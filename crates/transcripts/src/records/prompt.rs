@@ -2,6 +2,7 @@
 //! Spec: §11 "Answers"
 
 use messaging_harness::note::is_own_work;
+use messaging_harness::session_file::worker::TASK_HEAD;
 use serde::Deserialize;
 
 use super::{AcceptedPlan, TranscriptEvent};
@@ -83,6 +84,11 @@ pub(super) fn parse(prompt: &str) -> ParsedPrompt {
     );
     events.extend(parts.replies.into_iter().map(|reply| TranscriptEvent::Person(reply.answer)));
     ParsedPrompt { events, begins_turn }
+}
+
+/// Whether a prompt is a worker's task that the person did not type. It is judged whole, because its author chose all between its ends.
+pub(super) fn is_untyped_task(prompt: &str) -> bool {
+    prompt.starts_with(TASK_HEAD) && prompt.contains("[messaging: me/")
 }
 
 fn without_editor_context(prompt: &str) -> &str {

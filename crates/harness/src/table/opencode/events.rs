@@ -8,7 +8,8 @@ use crate::tool_input::ToolInput;
 use crate::transcript::{ToolCallOutcome, WorkerTranscript};
 
 /// The phrases that identify an error as a refusal. There is no other marker.
-const REFUSALS: [&str; 3] = ["a rule which prevents you", "rejected permission", "Permission denied: external_directory"];
+const REFUSALS: [&str; 3] =
+    ["a rule which prevents you", "rejected permission", "Permission denied: external_directory"];
 
 #[derive(Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
@@ -95,9 +96,8 @@ pub(super) fn read(line: &[u8], transcript: &mut WorkerTranscript) -> serde_json
             );
             *transcript.observed.cost_usd.get_or_insert_default() += cost;
         }
-        OpenCodeRunEvent::Error { error } => {
-            transcript.record_error(&error.data.and_then(|data| data.message).unwrap_or(error.message))
-        }
+        OpenCodeRunEvent::Error { error } => transcript
+            .record_error(&error.data.and_then(|data| data.message).unwrap_or(error.message)),
     }
     Ok(())
 }

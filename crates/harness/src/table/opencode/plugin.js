@@ -352,7 +352,7 @@ async function startVersion2(context) {
     if (request.effect === "allow" && ASKED.includes(request.action) && !(await host.hasRule(request))) request.effect = "ask"
     if (request.effect === "ask" && OPTIONS.allow && request.action.startsWith("messaging.") && !(await host.hasRule(request))) request.effect = "allow"
     // OpenCode's question names only the permission.
-    if (request.action === "messaging_files") request.message = JSON.stringify(request.resources)
+    if (request.action === "messaging_files" && request.effect === "ask") host.toast(request.sessionID, JSON.stringify(request.resources))
     // Nobody watches a guarded turn. A worker's keeper sets the variable, which version 2 does not read itself.
     const isRefused = parse(process.env.OPENCODE_PERMISSION ?? "")?.[request.action] === "deny"
     if (isRefused || (request.effect === "ask" && (await conversations.of(request.sessionID)).guardedPeer)) request.effect = "deny"

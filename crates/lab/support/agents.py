@@ -54,8 +54,20 @@ def open_window(agent, folder):
     """Starts the harness in a folder of the home, and waits until mail can reach it."""
     cwd = agent.home / folder
     window = agent.interactive(*(["--yolo"] if isinstance(agent, Gemini) else []), cwd=cwd)
+    greet_opencode_2(agent, window)
     assert (is_idle if isinstance(agent, Gemini) else can_wake)(agent.person, folder), window.screen
     return window
+
+
+def is_opencode_2(agent):
+    return isinstance(agent, OpenCode) and not agent.is_version_1()
+
+
+def greet_opencode_2(agent, window):
+    """Has one turn in OpenCode 2, whose window cannot be woken before that."""
+    if is_opencode_2(agent):
+        window.type("Hello.")
+        agent.model.next().say()
 
 
 def init(agent, *folders):

@@ -51,6 +51,10 @@ class Harness:
         return type(cls.__name__, (cls,), {"version": version, **more})
 
     @classmethod
+    def npm_package(cls) -> str:
+        return cls.package
+
+    @classmethod
     def folder(cls):
         return CACHE / f"{cls.name}-{cls.version}"
 
@@ -69,7 +73,7 @@ class Harness:
                         "--no-audit",
                         "--no-fund",
                         "--ignore-scripts",
-                        f"{cls.package}@{cls.version}",
+                        f"{cls.npm_package()}@{cls.version}",
                     ],
                     env=cls.with_node(dict(os.environ)),
                     check=True,
@@ -350,11 +354,19 @@ class Gemini(Harness):
 
 
 class OpenCode(Harness):
-    name, package, version, program = "opencode", "opencode-ai", "1.19.5", "opencode-linux-*/bin/opencode"
+    name, package, version, program = "opencode", "opencode-ai", "1.19.5", "**/*-linux-*/bin/opencode"
     oldest = "1.18.10"
     ready = "Ask anything"
     question = "Allow once"
     project_settings = ("opencode.json",)
+
+    @classmethod
+    def is_version_1(cls) -> bool:
+        return cls.version.startswith("1.")
+
+    @classmethod
+    def npm_package(cls) -> str:
+        return cls.package if cls.is_version_1() else "@opencode/cli"
 
     def configure(self):
         self.env |= {
@@ -383,30 +395,39 @@ class OpenCode(Harness):
         )
 
     def headless(self, prompt, *flags, **how):
-        return self.spawn("run", "--format", "json", *flags, prompt, **how)
+        # Most tests watch or end the run's own process, so they leave out version 2's background service.
+        own_server = () if self.is_version_1() else ("--standalone",)
+        return self.spawn("run", "--format", "json", *own_server, *flags, prompt, **how)
 
     def shell(self, command):
-        return "bash", {"command": command, "description": "A command"}
+        if self.is_version_1():
+            return "bash", {"command": command, "description": "A command"}
+        return "shell", {"command": command}
 
     def write(self, path: pathlib.Path, text: str) -> tuple[str, object]:
-        return "write", {"filePath": str(path), "content": text}
+        return "write", self.read(path)[1] | {"content": text}
 
     def read(self, path: pathlib.Path) -> tuple[str, object]:
-        return "read", {"filePath": str(path)}
+        return "read", {"filePath" if self.is_version_1() else "path": str(path)}
+
+    def is_ready(self, window):
+        # Version 2 drops an Enter until its background service has loaded the folder, which it does with the first request.
+        return super().is_ready(window) and (self.is_version_1() or self.has_loaded_folder())
+
+    def has_loaded_folder(self) -> bool:
+        command = [str(self.path), "models"]
+        return (
+            "lab/" in subprocess.run(command, env=self.env, cwd=self.person.work, capture_output=True, text=True).stdout
+        )
+
+    def subagent(self, prompt: str) -> tuple[str, object]:
+        if self.is_version_1():
+            return "task", {"description": "Help", "prompt": prompt, "subagent_type": "general"}
+        return "subagent", {"description": "Help", "prompt": prompt, "agent": "general"}
 
     def restrict(self) -> list[str]:
         merge(self.settings, {"permission": {"read": {"*secret.txt": "deny"}, "edit": {"*locked/*": "deny"}}})
         return []
-
-
-class OpenCode2(OpenCode):
-    """Version 2, which has another package, another plugin API and a background service."""
-
-    package, version, program = "@opencode/cli", "2.2.5", "@opencode/cli-linux-*/bin/opencode"
-    oldest = "2.2.5"
-
-    def shell(self, command):
-        return "shell", {"command": command}
 
 
 class Copilot(Harness):
@@ -546,16 +567,17 @@ class Kimi(Harness):
         return "Bash", {"command": command}
 
 
-# The scheduled workflow names the newest versions.
-ClaudeCode.version = os.environ.get("LAB_CLAUDE_CODE_VERSION", ClaudeCode.version)
-Codex.version = os.environ.get("LAB_CODEX_VERSION", Codex.version)
-
 HARNESSES = {harness.name: harness for harness in (ClaudeCode, Codex, Gemini, OpenCode, Copilot, Pi, Qwen)}
 
+# `.ci/run newest` and `.ci/run long` name other versions, as in LAB_CLAUDE_CODE_VERSION.
+for harness in HARNESSES.values():
+    harness.version = os.environ.get(f"LAB_{harness.name.upper().replace('-', '_')}_VERSION", harness.version)
+
+OPENCODE_2 = OpenCode.at("2.2.5")
 TOO_OLD = ClaudeCode.at("2.1.100", program="@anthropic-ai/claude-code/cli.js")
 
 if __name__ == "__main__":
-    for harness in (*HARNESSES.values(), OpenCode2, AgentSdk, Kimi):
+    for harness in (*HARNESSES.values(), OPENCODE_2, AgentSdk, Kimi):
         harness.install()
     conda("weed", "seaweedfs")
     TOO_OLD.install()

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support.agents import can_wake, init, interrupt, is_idle, open_window
+from support.agents import can_wake, greet_opencode_2, init, interrupt, is_idle, open_window
 from support.harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from support.lab import CHECKOUT, Person, Terminal, Window, until
 from support.players import PORT, TESTS, Obedient, Plain
@@ -158,6 +158,7 @@ def test_the_fence_is_explained_again_after_compaction(lab, harness, command):
     agent = harness(lab.bob)
     agent.setup("--allow", "--wake")
     window = agent.interactive()
+    greet_opencode_2(agent, window)
     Plain(agent)
 
     def explains(text):

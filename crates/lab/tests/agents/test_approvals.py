@@ -7,7 +7,7 @@ import signal
 
 import pytest
 
-from support.agents import install
+from support.agents import install, is_opencode_2
 from support.approvals import REASON, as_worker, in_window, kinds, prompts, ran, touch, trusted
 from support.harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from support.lab import Person, Terminal, Window, merge, until
@@ -187,8 +187,8 @@ def test_two_prompts_at_once_are_answered_one_by_one(lab, kind):
 def test_a_subagents_prompt_is_its_parents(lab, kind):
     agent, _, turn = in_window(lab, kind)
     task = {"description": "Help", "prompt": "Help me.", "run_in_background": False}
-    name, helper = ("Agent", "general-purpose") if kind is ClaudeCode else ("task", "general")
-    turn.call(name, {**task, "subagent_type": helper}).start(touch(agent, "f-sub"))
+    call = ("Agent", {**task, "subagent_type": "general-purpose"}) if kind is ClaudeCode else agent.subagent("Help me.")
+    turn.call(*call).start(touch(agent, "f-sub"))
     (prompt,) = prompts(lab.bob)
     lab.bob.cli("request", "once", prompt["id"], "--yes")
     assert prompt["agent"] == "mcp" and until(lambda: ran(lab))
@@ -307,12 +307,14 @@ def test_a_prompt_shows_the_exact_command_its_folder_and_the_real_path(lab, kind
     if kind is OpenCode:
         merge(agent.settings, {"permission": {"bash": "ask", "edit": "ask"}})
     agent.interactive().type("Work.")
-    tool, args = agent.shell("touch f-start\u00a0#" + "\n" * 200 + "true\n" * 80 + "touch f-end")
+    # OpenCode 2 refuses a command that has this comment.
+    end, shown = ("x", "x") if is_opencode_2(agent) else ("\u00a0#", "[U+00A0]#")
+    tool, args = agent.shell("touch f-start" + end + "\n" * 200 + "true\n" * 80 + "touch f-end")
     agent.model.next(60).start((tool, args | {"workdir": "sub"} if kind is OpenCode else args))
     (prompt,) = prompts(bob)
     assert prompt["folder"] == str(bob.work / "sub" if kind is OpenCode else bob.work)
     question = Window(lab, ["messaging", "request", "once", prompt["id"]], bob.env, bob.work)
-    assert question.shows("Continue?") and "It starts: touch f-start[U+00A0]#[U+000A x200]true⏎" in question.screen
+    assert question.shows("Continue?") and f"It starts: touch f-start{shown}[U+000A x200]true⏎" in question.screen
     bob.cli("request", "decline", prompt["id"], REASON)
 
     agent.model.next().start(agent.write(bob.work / "link/real.txt", "text"))

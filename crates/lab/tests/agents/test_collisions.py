@@ -41,8 +41,8 @@ class Agent:
             patch = f"*** Begin Patch\n*** Update File: {name}\n@@\n {last}\n+{line}\n*** End Patch"
             return self.call("functions.exec", f"text(await tools.apply_patch({patch!r}))")
         if isinstance(self.harness, OpenCode):
-            read = self.call("read", {"filePath": str(path)})
-            return read + self.call("edit", {"filePath": str(path), "oldString": last, "newString": new})
+            read = self.call(*self.harness.read(path))
+            return read + self.call("edit", self.harness.read(path)[1] | {"oldString": last, "newString": new})
         if isinstance(self.harness, Copilot):
             return self.call("edit", {"path": str(path), "old_str": last, "new_str": new})
         if isinstance(self.harness, Pi):

@@ -8,7 +8,8 @@ import sqlite3
 
 import pytest
 
-from support.harnesses import TOOLS, OpenCode
+from support.agents import can_wake, greet_opencode_2
+from support.harnesses import OPENCODE_2, TOOLS, OpenCode
 from support.lab import descendants, merge, until
 
 OURS = {f"messaging_{name}" for name in TOOLS}
@@ -45,7 +46,7 @@ def test_each_conversation_has_its_own_address_which_its_subagent_shares(lab, ag
 
     lab.bob.mail("me/mcp-2", "for-second")
     assert "for-second" not in first.call(*agent.shell("true")).text
-    subagent = second.call("task", {"description": "Help", "prompt": "Help.", "subagent_type": "general"})
+    subagent = second.call(*agent.subagent("Help."))
     subagent = agent.use(subagent.call(*agent.shell("true")), "send", to="alice/cli", text="from-subagent")
     assert "for-second" not in subagent.text
     assert until(lambda: lab.alice.got("from-subagent")) == "bob/mcp-2@desk"
@@ -66,10 +67,11 @@ def test_an_upgrade_offers_the_tools_once_and_rules_limit_them(lab, agent):
     assert {name for name in turn.tools if "messaging" in name} == OURS
     assert turn.tools["messaging_send"]["parameters"]["required"] == ["to", "text"]
 
+    refusal = "rule which prevents" if agent.is_version_1() else "Permission denied"
     turn = agent.use(turn, "send", to="me/cli@desk", text="denied")
-    assert "rule which prevents" in turn.new
+    assert refusal in turn.new
     turn = agent.use(turn, "read", **{"with": "alice/cli"})
-    assert "rule which prevents" in turn.new
+    assert refusal in turn.new
 
     [server] = servers(process)
     os.kill(server, signal.SIGKILL)
@@ -110,7 +112,7 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     working.say()
 
     assert alice.knows("bob/mcp") and bob.knows("alice/cli")
-    alice.cli("send", "bob/mcp", "first-request", "--task")
+    task = alice.cli("send", "bob/mcp", "first-request", "--task")["taskId"]
     turn = agent.model.next()
     assert "first-request" in turn.new and set(turn.tools) == OURS
     assert "project-secret" not in turn.text and "prompt-secret" not in turn.text
@@ -118,8 +120,12 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     assert "guarded_turn" in turn.new
     turn = agent.use(turn, "send", to="alice/cli", text="the answer")
     assert until(lambda: alice.got("the answer")) == "bob/mcp@desk"
-    # OpenCode asks the user about the third identical call in a row. The plugin says no, which ends the turn.
-    turn.start(*[("messaging_tasks", {})] * 3)
+    if agent.is_version_1():
+        # It asks the user about the third identical call in a row. The plugin says no, which ends the turn.
+        turn.start(*[("messaging_tasks", {})] * 3)
+    else:
+        turn = agent.use(turn, "task_update", taskId=task, state="completed")
+        turn.say()
     alice.cli("send", "bob/mcp", "second-request", "--task")
     turn = agent.model.next()
     assert "second-request" in turn.new
@@ -137,19 +143,53 @@ def test_an_untrusted_request_runs_in_a_guarded_session(lab, agent):
     # A fork in a new process has the session's guard but not its rules, so only the plugin can refuse the shell.
     [path] = (bob.home / ".local/share/opencode").glob("*.db")
     with contextlib.closing(sqlite3.connect(path)) as database:
-        [(guarded,)] = database.execute("select id from session where parent_id is not null")
+        table = "session" if agent.is_version_1() else "session_v2"
+        [(guarded,)] = database.execute(f"select id from {table} where parent_id is not null")
     agent.headless("Go on.", "--session", guarded, "--fork")
-    turn = agent.model.next().call(*agent.shell("touch escaped"))
-    assert "This turn is guarded" in turn.new and not (bob.work / "escaped").exists()
+    turn = agent.model.next()
+    if agent.is_version_1():
+        turn = turn.call(*agent.shell("touch escaped"))
+        assert "This turn is guarded" in turn.new and not (bob.work / "escaped").exists()
+    else:
+        assert set(turn.tools) == OURS
 
 
 @pytest.mark.long
 def test_a_new_window_is_woken_although_its_server_registers_late(lab, agent):
     agent.setup("--allow", "--wake")
     lab.bob.cli("daemon", "stop", "--yes")
-    agent.interactive()
+    window = agent.interactive()
     assert until(lambda: any(is_server(pid) for pid in lab.processes()))
     lab.bob.cli("daemon", "start")
+    greet_opencode_2(agent, window)
     assert until(lambda: lab.bob.agent().get("wakes"))
     lab.bob.mail("me/mcp", "first-words")
     assert "first-words" in agent.model.next().new
+
+
+def test_version_2_has_tools_delivery_and_wake_and_its_shell_is_an_agents(lab):
+    """`.ci/run long` runs every other test of OpenCode with this version too."""
+    alice, bob = lab.alice, lab.bob
+    agent = OPENCODE_2(bob)
+    agent.setup("--allow", "--wake")
+    bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    agent.interactive().type("Work.")
+    turn = agent.model.next(60)
+    assert "Messaging is on" in turn.text and alice.knows("bob/mcp") and bob.knows("alice/cli")
+
+    alice.cli("send", "bob/mcp", "unapproved-words")
+    assert until(lambda: bob.cli("request", "list")["requests"])
+    bob.mail("me/mcp", "own-words")
+    turn = turn.call(*agent.shell("messaging request list"))
+    assert "forbidden" in turn.new and "own-words" in turn.new and "unapproved-words" not in turn.text
+    agent.use(turn, "send", to="alice/cli", text="by-tool").say()
+    assert until(lambda: alice.got("by-tool")) == "bob/mcp@desk" and can_wake(bob)
+    bob.mail("me/mcp", "wake-words")
+    assert "wake-words" in agent.model.next().new
+
+
+def test_the_shell_of_version_2_is_an_agents_without_the_plugin(lab):
+    agent = OPENCODE_2(lab.bob)
+    # This run is in the background service, whose commands have no ancestor that we know.
+    agent.spawn("run", "Work.")
+    assert "forbidden" in agent.model.next(60).call(*agent.shell("messaging request list")).new

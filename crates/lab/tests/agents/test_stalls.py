@@ -86,12 +86,13 @@ def test_a_plain_answer_to_the_persons_message_comes_back(lab, agent):
     bob = lab.bob
     init(agent, "api")
     window = open_window(agent, "api")
+    earlier = len(agent.model.turns)
     Plain(agent)
     Terminal(bob).run('messaging send me/api "How is it going?"')
     if isinstance(agent, Gemini):
         window.type("go on")
     assert until(lambda: bob.got("[automatic] Okay.")) == "bob/api@desk"
-    assert is_idle(bob, "api") and len(agent.model.turns) == 1
+    assert is_idle(bob, "api") and len(agent.model.turns) == earlier + 1
 
 
 @pytest.mark.only("claude-code")

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from support.agents import can_wake, init, install, open_window, problems
-from support.harnesses import HARNESSES, TOO_OLD, ClaudeCode, Codex, Gemini, OpenCode, Qwen
+from support.harnesses import HARNESSES, OPENCODE_2, TOO_OLD, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from support.lab import CHECKOUT, Person, Terminal
 from support.players import PORT, Plain
 
@@ -50,6 +50,8 @@ def test_an_old_claude_code_is_refused_and_keeps_the_persons_rules(lab):
     pretend(carol, "claude", "2.1.100 (Claude Code)")
     assert problems(carol) == {"harness_too_old"} and carol.run("doctor").returncode == 9
     pretend(carol, "claude", "9.0.0 (Claude Code)")
+    assert problems(carol) == {"harness_untested"}
+    pretend(carol, "claude", "2.99.0 (Claude Code)")
     assert not problems(carol) and f"newer than {ClaudeCode.version}" in carol.run("doctor").stdout
 
 
@@ -60,8 +62,11 @@ def test_the_table_the_manual_and_the_lab_name_the_same_versions(lab, kind):
     pretend(lab.bob, agent.path.name, "0.0.1")
     assert f"to {kind.oldest} or later" in lab.bob.run("doctor").stdout
     pretend(lab.bob, agent.path.name, "99.0.0")
-    assert f"newer than {kind.version}," in lab.bob.run("doctor").stdout
-    assert f"| {kind.oldest} | {kind.version} |" in (DOCS / "reference/harnesses.md").read_text()
+    tested = (OPENCODE_2 if kind is OpenCode else kind).version
+    for command in (["doctor"], ["init", "--yes"]):
+        report = lab.bob.run(*command).stdout
+        assert f"untested (the last is {tested})" in report and "wake are set up" not in report
+    assert f"| {kind.oldest} | {tested} |" in (DOCS / "reference/harnesses.md").read_text()
 
 
 @pytest.mark.long
@@ -117,6 +122,8 @@ def test_a_harness_with_its_folder_variable_gets_our_hooks(lab, kind, variable, 
     carol.env[variable] = str(elsewhere)
     if moved:
         (carol.home / moved).rename(elsewhere / moved)
+    else:
+        agent.settings.rename(elsewhere / agent.settings.name)
     assert "Ready" in carol.run("init", "--yes").stdout and has_hooks(agent)
 
 

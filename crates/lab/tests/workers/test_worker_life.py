@@ -11,7 +11,7 @@ import threading
 import pytest
 
 from support.agents import install, times
-from support.harnesses import HARNESSES, ClaudeCode, Codex
+from support.harnesses import HARNESSES, ClaudeCode, Codex, OpenCode
 from support.lab import BIN, Person, Window, until
 from support.worktrees import after_init, ended, sh, start
 
@@ -180,7 +180,11 @@ def test_a_resting_keeper_has_the_environment_and_runs_no_changed_settings(lab, 
     assert refused.returncode and agent.project_settings[0] in refused.stderr and until(lambda: not keepers(lab))
 
 
-@pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
+# OpenCode 2 begins an empty conversation under the lost id, and reports nothing.
+REPORTS_LOSS = HARNESSES | {"opencode": OpenCode.at("1.19.5")}
+
+
+@pytest.mark.parametrize("kind", REPORTS_LOSS.values(), ids=REPORTS_LOSS)
 @pytest.mark.long
 def test_a_lost_conversation_is_replaced_and_the_new_one_is_continued(lab, kind):
     carol, agent = after_init(lab, kind)

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from support.agents import install, times
+from support.agents import install, is_opencode_2, times
 from support.harnesses import HARNESSES, ClaudeCode, Codex, Gemini, OpenCode, Qwen
 from support.lab import Terminal, until
 
@@ -89,7 +89,8 @@ def test_a_preset_is_steered_must_reply_and_is_resumed(lab, kind):
     bob.cli("spawn", "--resume", "w", "Second task.", *extra)
     turn = agent.model.next(60)
     assert "Second task." in turn.new and "First task." in turn.text
-    assert ("Which port?" in turn.text) == (kind is not Qwen), "only Qwen Code forgets the text of a held stop"
+    forgets_held_stop = kind is Qwen or is_opencode_2(agent)
+    assert ("Which port?" in turn.text) != forgets_held_stop
     turn.say("Resumed.")
     assert bob.cli("workers", "wait", "w")["workers"][0]["result"]["output"].strip() == "Resumed."
 

@@ -135,7 +135,11 @@ pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Op
 pub fn list_outcomes<'a>(entries: impl Iterator<Item = &'a ConvEntry>) -> Vec<Ulid> {
     let outcome_id = |entry: &ConvEntry| match *entry {
         ConvEntry::Mail {
-            id, direction: Direction::In, stage: Stage::Delivered, reply_to: Some(_), ..
+            id,
+            direction: Direction::In,
+            stage: Stage::Delivered,
+            reply_to: Some(_),
+            ..
         }
         | ConvEntry::Mail { id, code: Some(Code::Declined), .. } => Some(id),
         _ => None,

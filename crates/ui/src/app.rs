@@ -404,7 +404,11 @@ impl TuiApp {
                 let is_closed = matches!((&to, &self.overview), (MessageDestination::Answer(id), Some(overview))
                     if !overview.is_answerable(*id));
                 self.restore_draft(InputBoxPurpose::Write(to), &text);
-                if is_closed { "Not sent; your text is printed when you quit" } else { "Not sent; your text is kept" }
+                if is_closed {
+                    "Not sent; your text is printed when you quit"
+                } else {
+                    "Not sent; your text is kept"
+                }
             }
             UserAction::Spawn(_, folder, _, prompt) => {
                 self.restore_draft(InputBoxPurpose::Spawn(folder), &prompt);
@@ -418,7 +422,10 @@ impl TuiApp {
             }
             UserAction::Preview(..) => "Not answered",
             // The mark-as-read action is sent again with the next update.
-            UserAction::ReadRoom(..) | UserAction::ReadLines(..) | UserAction::ReadMail(_) | UserAction::DismissOutcomes(_)
+            UserAction::ReadRoom(..)
+            | UserAction::ReadLines(..)
+            | UserAction::ReadMail(_)
+            | UserAction::DismissOutcomes(_)
                 if self.away.is_some() =>
             {
                 return self.marked = None;

@@ -85,7 +85,10 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                 },
                 ExchangePlace::Undelivered(id) => {
                     let dismiss = WebAction::DismissOutcomes(vec![id]);
-                    WebCard { buttons: vec![WebButton::new("Dismiss", dismiss, WebColorTone::Plain)], ..card }
+                    WebCard {
+                        buttons: vec![WebButton::new("Dismiss", dismiss, WebColorTone::Plain)],
+                        ..card
+                    }
                 }
             }
         }

@@ -124,7 +124,8 @@ fn conversation_view(
     };
     let is_unread = overview.conversation(thread).is_some_and(|listed| listed.unread > 0);
     let is_listed = |ids: &[Ulid]| {
-        let mut waiting = overview.attention.exchanges.iter().flatten().filter(|open| open.next_step().is_some());
+        let mut waiting =
+            overview.attention.exchanges.iter().flatten().filter(|open| open.next_step().is_some());
         waiting.any(|open| ids.contains(&open.answer.unwrap_or(open.id)))
     };
     detail.read = match action::mark_read_action(thread, content) {
@@ -133,7 +134,9 @@ fn conversation_view(
         }
         Some(UserAction::ReadLines(room, seqs)) => Some(WebAction::ReadLines(room, seqs)),
         Some(UserAction::ReadMail(ids)) if is_unread => Some(WebAction::ReadMail(ids)),
-        Some(UserAction::DismissOutcomes(ids)) if is_listed(&ids) => Some(WebAction::DismissOutcomes(ids)),
+        Some(UserAction::DismissOutcomes(ids)) if is_listed(&ids) => {
+            Some(WebAction::DismissOutcomes(ids))
+        }
         _ => None,
     };
     match (thread, content) {

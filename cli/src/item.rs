@@ -12,13 +12,13 @@ use messaging_ipc::deletion::{FindMessages, FoundMessage};
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::latest::{Approval, ListRequests, RequestView};
 use messaging_ipc::params::conv::FindLines;
-use messaging_ipc::params::inbox::{ListItems, ListSent};
+use messaging_ipc::params::inbox::{GetItem, ListItems, ListSent, ReadItem};
 use messaging_ipc::params::task::{ListAll, ListTasks};
-use messaging_ipc::results::inbox::InboxPage;
+use messaging_ipc::results::inbox::{InboxPage, ItemRead};
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxStage, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, TaskListItem, TaskRole};
 
-use crate::context::DaemonLink;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::team::membership::fetch_daemon_status;
 
@@ -404,6 +404,30 @@ pub(crate) async fn list_mailbox_tasks(
 pub(crate) fn is_task_peer(task: &TaskListItem, agent: &Address) -> bool {
     let peer = task.peer.address.as_ref().and_then(|address| Address::parse(address.as_str()).ok());
     peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
+}
+
+/// Returns the text that a message answers, if a person reads it.
+pub(crate) async fn fetch_question(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    key: &SessionKey,
+    item: &InboxItem,
+) -> Option<String> {
+    if !context.prints_for_person() {
+        return None;
+    }
+
+    let id = item.reply_to?;
+    // Reading received mail would send a receipt, and the sender chooses `replyTo`.
+    let received = GetItem { key: key.clone(), id, message: false };
+    link.call::<call::InboxGet>(&received).await.err()?;
+    match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await.ok()? {
+        // Somebody else's message must not pass for the answer to this question.
+        ItemRead::Sent { to, message, .. } if to.starts_with(&format!("{}/", item.from.person)) => {
+            Some(message?.text())
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -566,8 +566,9 @@ impl McpDaemonLink {
         let result = connection.client.call_raw(method.name(), Some(params.clone()), None).await;
         match result {
             Ok(value) => Ok(value),
+            // Every other call only reads, has an idempotency key, or is idempotent.
             Err(lost @ ClientError::Unavailable(_))
-                if !connection.is_alive() && may_repeat(method) =>
+                if !connection.is_alive() && method != Method::TaskUpdate =>
             {
                 // The daemon disconnected during the call. Retry once, because a new one may
                 // already be running.
@@ -582,12 +583,6 @@ impl McpDaemonLink {
             Err(error) => Err(link_error(&error)),
         }
     }
-}
-
-/// Whether a call is safe to retry, because it only reads, has an idempotency key, or is
-/// idempotent.
-fn may_repeat(method: Method) -> bool {
-    method != Method::TaskUpdate
 }
 
 /// Forwards events until the connection ends.

@@ -63,7 +63,7 @@ impl InboxArgs {
         let names = link.fetch_display_names(&page.items).await;
         for item in &page.items {
             let question =
-                super::read::fetch_question(context, &link, &list_params.key, item).await;
+                crate::item::fetch_question(context, &link, &list_params.key, item).await;
             table.add_row(inbox_row(context, &names, item, question.as_deref()));
         }
         let labels: Vec<_> = page.items.iter().map(labels).collect();

@@ -21,7 +21,7 @@ use messaging_ipc::shapes::{A2aObject, InboxItem, StageAt};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::item::MailboxItemRef;
+use crate::item::{MailboxItemRef, fetch_question};
 use crate::mailbox::CliMailbox;
 use crate::render::message::{attachments_section, render_answer, render_body, render_received};
 use crate::render::question::render_question;
@@ -302,30 +302,6 @@ impl ReadArgs {
             None => render_received(context, names, item, message),
         };
         CliOutput { text: text + saved, ..report }
-    }
-}
-
-/// Returns the text that a message answers, if a person reads it.
-pub(super) async fn fetch_question(
-    context: &CliContext,
-    link: &DaemonLink<'_>,
-    key: &SessionKey,
-    item: &InboxItem,
-) -> Option<String> {
-    if !context.prints_for_person() {
-        return None;
-    }
-
-    let id = item.reply_to?;
-    // Reading received mail would send a receipt, and the sender chooses `replyTo`.
-    let received = GetItem { key: key.clone(), id, message: false };
-    link.call::<call::InboxGet>(&received).await.err()?;
-    match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await.ok()? {
-        // Somebody else's message must not pass for the answer to this question.
-        ItemRead::Sent { to, message, .. } if to.starts_with(&format!("{}/", item.from.person)) => {
-            Some(message?.text())
-        }
-        _ => None,
     }
 }
 

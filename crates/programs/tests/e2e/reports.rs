@@ -63,7 +63,7 @@ fn withdrawals_and_denials_are_named_and_scripts_get_their_codes() {
     }
 
     let status = run_in_terminal(&alice, "status");
-    assert!(status.contains("denied by bob") && !status.contains("not delivered"), "{status}");
+    assert!(status.contains("denied  bob/web: ") && !status.contains("not delivered"), "{status}");
 }
 
 #[test]
@@ -82,7 +82,7 @@ fn status_lists_each_unread_message_once() {
     alice.ok(&["read", &question]);
     for status in [before_reading, run_in_terminal(&alice, "status")] {
         assert!(
-            ["result", "question", " 1 message "].iter().all(|text| status.contains(text)),
+            ["answer", "question", " 1 message "].iter().all(|text| status.contains(text)),
             "{status}"
         );
     }

@@ -155,6 +155,7 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
         ("caller.check", json!({"ancestors": []}), None),
         ("news.dismiss", json!({"key": key}), None),
         ("guard.exposure", json!({"key": key}), None),
+        ("why.check", json!({"key": key}), None),
         ("followUps.end", json!({"key": key}), None),
         ("window.lines", json!({"key": "a-key-that-nobody-has-registered"}), no_session),
         ("form.open", json!({"key": "a-key-that-nobody-has-registered"}), no_session),

@@ -179,9 +179,12 @@ impl Oracle {
         let uses_share = to == Party::Share || kind == ShareAnswer && is_entering;
         let uses_offer = to == Party::Offer;
         let serves = kind == ShareAnswer || kind == TaskResult && !is_entering;
-        let answers = !flow.is_incoming() && from != Party::Terminal && matches!(kind, Reply(_));
+        // Only Bob himself may still write to somebody whom he has blocked, and only something new.
+        let writes = !flow.is_incoming()
+            && (matches!(kind, Reply(_))
+                || from != Party::Terminal && matches!(kind, Mail | Task | Chat));
         [
-            (AccessRule::Block, self.has(Limit::Blocked) && (asks || chats || serves || answers)),
+            (AccessRule::Block, self.has(Limit::Blocked) && (asks || chats || serves || writes)),
             (
                 AccessRule::AskNo,
                 self.has(Limit::AskNo) && (asks && is_entering || uses_share || uses_offer),

@@ -38,7 +38,8 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
     }
 
     let world = &sim.team.world;
-    let (steps, lasted) = (world.steps(), world.now());
+    let steps = world.steps();
+    let lasted = world.now();
     SimReport { seed, steps, lasted, violations: sim.team.violations, ..SimReport::default() }
 }
 
@@ -95,7 +96,12 @@ impl ReviewSim {
         for _ in 0..3 {
             let days = self.rng.below(11);
             self.team.pause(days * DAY_MS + MINUTE_MS);
-            let present: Vec<_> = DEVICES.into_iter().filter(|_| self.rng.chance(45)).collect();
+            let mut present = Vec::new();
+            for device in DEVICES {
+                if self.rng.chance(45) {
+                    present.push(device);
+                }
+            }
             self.switch_on(&present);
 
             for device in present {

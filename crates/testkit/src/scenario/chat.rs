@@ -75,6 +75,7 @@ impl ChatScenarioState {
             | "unknown_device" => line.fate = SimChatOutcome::Refused,
             // Two people have given their channels the same name.
             "invalid_state" => line.fate = SimChatOutcome::Refused,
+            "forbidden" if watch.has_block => line.fate = SimChatOutcome::Refused,
             "directory_inconsistent" | "binding_invalid" if watch.lies => {
                 line.fate = SimChatOutcome::Refused
             }
@@ -164,6 +165,7 @@ impl SimScenario {
         };
         if is_person && self.dice.chance(60) {
             let chat = self.dice.pick(&["open", "open", "muted", "blocked"]).copied();
+            self.world.watch.has_block |= chat == Some("blocked");
             params["chat"] = json!(chat);
         }
         if self.dice.chance(40) {

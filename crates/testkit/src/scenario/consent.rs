@@ -54,6 +54,7 @@ impl SimScenario {
             } else {
                 "once"
             };
+            self.world.watch.has_block |= answer == "block";
             let params = json!({ "id": id, "answer": answer, "all": all });
             self.request(client, "request.answer", params, SimRequestPurpose::Answered);
         }

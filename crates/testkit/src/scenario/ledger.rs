@@ -26,6 +26,15 @@ pub(super) struct SimSendRequest {
     pub(super) answered_before: usize,
 }
 
+impl SimSendRequest {
+    /// Only a first attempt counts as refused, because an earlier unanswered one may have been accepted.
+    fn note_refusal(&mut self) {
+        if self.fate == SimSendOutcome::Open && self.tries == 1 {
+            self.fate = SimSendOutcome::Refused;
+        }
+    }
+}
+
 /// How a message relates to a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SimMessageKind {
@@ -169,13 +178,8 @@ impl SimSendLedger {
             | "too_large"
             | "directory_unavailable"
             | "jelly_unavailable"
-            | "unknown_device" => {
-                // An earlier unanswered attempt may have been accepted, so only a first attempt
-                // counts as refused.
-                if message.fate == SimSendOutcome::Open && message.tries == 1 {
-                    message.fate = SimSendOutcome::Refused;
-                }
-            }
+            | "unknown_device" => message.note_refusal(),
+            "forbidden" if watch.has_block => message.note_refusal(),
             // A task may have ended meanwhile.
             "invalid_state" if message.about != SimMessageKind::Mail => {
                 message.fate = SimSendOutcome::Refused

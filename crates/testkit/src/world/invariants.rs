@@ -34,6 +34,8 @@ pub struct InvariantChecker {
     pub copies: bool,
     /// Whether the directory lies, which makes alarms legitimate.
     pub lies: bool,
+    /// Whether somebody has blocked somebody, so that a daemon may refuse to write to that person.
+    pub has_block: bool,
     /// Whether the world is making stores fail.
     pub store_faults: bool,
 }

@@ -104,7 +104,7 @@ pub(crate) async fn call(
     })
 }
 
-const IN_TERMINAL: &str = "tell your person to run `messaging why` in a terminal.";
+const IN_TERMINAL: &str = "tell your person to run `messaging why FILE:LINE` in a terminal.";
 
 impl WhySearch {
     async fn admit(

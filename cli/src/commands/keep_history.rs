@@ -20,6 +20,7 @@ use crate::render::path::display_path;
 ///
 /// Examples:
 ///   messaging keep-history
+///   messaging keep-history --yes
 ///
 /// See also: messaging why, messaging doctor
 #[derive(Debug, clap::Args)]

@@ -49,6 +49,7 @@ mod status;
 mod tasks;
 mod verification;
 mod wake;
+mod why;
 mod workers;
 
 use serde_json::Value;

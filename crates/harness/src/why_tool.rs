@@ -17,7 +17,7 @@ pub const TOOL: &str = "messaging_why";
 /// Codex does not name its tools to the model, so the introduction has to.
 pub(crate) const INTRODUCTION: &str = " Asked why code is as it is, call messaging_why with a file, FILE:LINE or commit: it finds the conversation that wrote it.";
 
-pub(crate) const IN_SUBAGENT: &str = "messaging_why is not for subagents. The main conversation can call it, or your person can run `messaging why` in a terminal.";
+pub(crate) const IN_SUBAGENT: &str = "messaging_why is not for subagents. The main conversation can call it, or your person can run `messaging why FILE:LINE` in a terminal.";
 
 /// Whether a harness has saved conversations that we can read.
 #[must_use]
@@ -31,23 +31,23 @@ pub const fn describe_refusal(refusal: WhyRefusal) -> (&'static str, &'static st
     match refusal {
         WhyRefusal::NotOwnWindow => (
             "saved conversations are shown only in a window that your person has started, and not to a worker",
-            "tell your person to run `messaging why` in a terminal.",
+            "tell your person to run `messaging why FILE:LINE` in a terminal.",
         ),
         WhyRefusal::ColleaguesTurn => (
             "saved conversations are not shown in a turn that has another person's message",
-            "tell your person to ask again in a new prompt, or to run `messaging why` in a terminal. They can answer a colleague with `messaging answer`.",
+            "tell your person to ask again in a new prompt, or to run `messaging why FILE:LINE` in a terminal. They can answer a colleague with `messaging answer`.",
         ),
         WhyRefusal::UntrustedText => (
             "saved conversations are not shown in a conversation that has a colleague's request",
-            "tell your person to type /clear and ask again, or to run `messaging why` in a terminal. They can answer a colleague with `messaging answer`.",
+            "tell your person to type /clear and ask again, or to run `messaging why FILE:LINE` in a terminal. They can answer a colleague with `messaging answer`.",
         ),
         WhyRefusal::GuardAdvises => (
             "saved conversations are not shown while the guard only advises",
-            "tell your person to run `messaging why` in a terminal.",
+            "tell your person to run `messaging why FILE:LINE` in a terminal.",
         ),
         _ => (
             "messaging cannot tell whose turn this is, so it shows no saved conversations",
-            "tell your person to run `messaging why` in a terminal, and `messaging doctor` to check this window's hooks and the daemon.",
+            "tell your person to run `messaging why FILE:LINE` in a terminal, and `messaging doctor` to check this window's hooks and the daemon.",
         ),
     }
 }

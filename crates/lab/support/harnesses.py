@@ -416,9 +416,10 @@ class OpenCode(Harness):
 
     def has_loaded_folder(self) -> bool:
         command = [str(self.path), "models"]
-        return (
-            "lab/" in subprocess.run(command, env=self.env, cwd=self.person.work, capture_output=True, text=True).stdout
+        listed = subprocess.run(
+            command, env=self.env, cwd=self.person.work, capture_output=True, text=True, check=False
         )
+        return "lab/" in listed.stdout
 
     def subagent(self, prompt: str) -> tuple[str, object]:
         if self.is_version_1():

@@ -5,6 +5,8 @@
 //! whenever a colleague's words could be steering it.
 
 use messaging_core::consent::ConsentClass;
+use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_ipc::shapes::TaskRole;
 use messaging_ipc::why::WhyRefusal;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
@@ -13,7 +15,7 @@ use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::inbox::InboxRow;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::{conversations, guarded_senders, session_origins};
+use crate::store::{conversations, lines, session_origins, sessions, tasks};
 
 impl AccessRules<'_> {
     pub(crate) fn why_refusal(
@@ -27,6 +29,7 @@ impl AccessRules<'_> {
             && origin.choosers.is_empty()
             && origin.started_by.is_none();
 
+        let purpose = conversation_purposes::get(self.view, session.id)?;
         Ok(if !is_own_window {
             Some(WhyRefusal::NotOwnWindow)
         } else if !self.config.enforces_guard {
@@ -34,9 +37,9 @@ impl AccessRules<'_> {
         } else if !session.hooks || conversations::current(self.view, session.id)?.is_placeholder()
         {
             Some(WhyRefusal::Unknown)
-        } else if has_colleagues_text(self.view, session.id)? {
+        } else if purpose.has_colleagues_text {
             Some(WhyRefusal::UntrustedText)
-        } else if conversation_purposes::get(self.view, session.id)?.serves_colleague {
+        } else if purpose.serves_colleague {
             Some(WhyRefusal::ColleaguesTurn)
         } else {
             None
@@ -47,15 +50,18 @@ impl AccessRules<'_> {
 /// Notes that an agent is shown an item, or told that it exists.
 pub(crate) fn record_shown_item(
     tx: &mut StoreTx<'_>,
+    this_device: Option<&MachineId>,
     session: &SessionRow,
     item: &InboxRow,
 ) -> Result<(), StoreError> {
     let is_guarded = item.consent == Some(ConsentClass::Guarded);
+    let is_colleagues = is_guarded || item.consent == Some(ConsentClass::Trusted);
     if !session.kind().has_conversation()
-        || !(is_guarded || item.consent == Some(ConsentClass::Trusted))
+        || !(is_colleagues || is_passed_on(tx, this_device, item)?)
     {
         return Ok(());
     }
+
     // An answer that the agent has asked for is part of the person's own work, and so marks only its turn.
     let is_untrusted_request = is_guarded && !item.state.is_awaited;
     conversation_purposes::apply(
@@ -65,19 +71,49 @@ pub(crate) fn record_shown_item(
     )
 }
 
+/// Notes that an agent is shown the task or the chat message with this id, if that is another person's.
+pub(crate) fn record_shown_task_or_post(
+    tx: &mut StoreTx<'_>,
+    own_person: Option<&PersonId>,
+    session: &SessionRow,
+    id: &Ulid,
+) -> Result<(), StoreError> {
+    let mut authors: Vec<_> = lines::get(tx, id)?.into_iter().map(|post| post.person).collect();
+    for role in [TaskRole::Requester, TaskRole::Executor] {
+        authors.extend(tasks::get(tx, id, role)?.map(|task| task.peer_person));
+    }
+
+    if session.kind().has_conversation() && authors.iter().any(|author| Some(author) != own_person)
+    {
+        let event = PurposeEvent::ColleaguesMessageShown { is_untrusted_request: false };
+        conversation_purposes::apply(tx, session.id, event)?;
+    }
+    Ok(())
+}
+
+/// Whether an item comes from another agent of this device that is serving a colleague.
+fn is_passed_on(
+    view: &StoreReader<'_>,
+    this_device: Option<&MachineId>,
+    item: &InboxRow,
+) -> Result<bool, StoreError> {
+    if this_device != Some(&item.from_device) {
+        return Ok(false);
+    }
+
+    let Some(name) = &item.from_agent else { return Ok(false) };
+    let Some(sender) = sessions::by_name(view, name)? else { return Ok(false) };
+    Ok(conversation_purposes::get(view, sender.id)?.serves_colleague)
+}
+
 /// Notes for whom a new worker works.
 pub(crate) fn record_worker(
     tx: &mut StoreTx<'_>,
     parent: &SessionRow,
     worker: SessionId,
 ) -> Result<(), StoreError> {
-    let is_for_colleague = parent.is_offer()
-        || has_colleagues_text(tx, parent.id)?
-        || conversation_purposes::get(tx, parent.id)?.serves_colleague;
+    let purpose = conversation_purposes::get(tx, parent.id)?;
+    let is_for_colleague =
+        parent.is_offer() || purpose.has_colleagues_text || purpose.serves_colleague;
     conversation_purposes::apply(tx, worker, PurposeEvent::WorkerStarted { is_for_colleague })
-}
-
-fn has_colleagues_text(view: &StoreReader<'_>, session: SessionId) -> Result<bool, StoreError> {
-    Ok(conversation_purposes::get(view, session)?.has_colleagues_text
-        || !guarded_senders::list(view, session)?.is_empty())
 }

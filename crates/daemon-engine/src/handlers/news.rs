@@ -76,11 +76,18 @@ pub(super) fn ack(
     let contains_id =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
     guard::on_news_shown(engine, cx, session.id, &params.ids)?;
+    let own_person = engine.own_device().map(|device| device.person.clone());
     for id in params.ids.iter() {
+        saved_conversations::record_shown_task_or_post(cx.tx, own_person.as_ref(), session, id)?;
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {
             inbox::apply(cx.tx, id, ItemEvent::PointerShown)?;
-            saved_conversations::record_shown_item(cx.tx, session, &item)?;
+            saved_conversations::record_shown_item(
+                cx.tx,
+                engine.home.machine.as_ref(),
+                session,
+                &item,
+            )?;
             if session.hooks {
                 pending_delivery::record_offered_item(cx, &item, None)?;
             }

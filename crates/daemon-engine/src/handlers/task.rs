@@ -17,6 +17,7 @@ use serde_json::{Map, Value, json};
 
 use super::request::outgoing::hold_if_needed;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::access::saved_conversations;
 use crate::access::unattended::AgentSend;
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
@@ -32,7 +33,7 @@ use crate::turn::ctx::{CallError, CallResult, TurnContext};
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
 /// unless the call selects the other.
 pub(super) fn get(
-    _: &mut DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: Get,
@@ -43,6 +44,13 @@ pub(super) fn get(
     {
         let row = tasks::get(cx.tx, &params.task_id, role)?;
         if let Some(row) = row.filter(|row| row.session == session) {
+            let own_person = engine.own_device().map(|device| &device.person);
+            saved_conversations::record_shown_task_or_post(
+                cx.tx,
+                own_person,
+                call.session()?,
+                &row.id,
+            )?;
             if role == TaskRole::Requester {
                 exchanges::set_outcome_read(cx.tx, &row.request_id)?;
             }

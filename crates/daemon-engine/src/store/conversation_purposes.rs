@@ -1,7 +1,6 @@
 //! `conversation_purposes`: which conversations have worked for somebody else than their person.
 //! Spec: §11 "Answers"
 //!
-//! `guarded_senders` has only guarded turns. This table adds a trusted colleague's request, one under `--act`, and workers.
 //! A row stays, because its conversation can be resumed or searched long after its session has ended.
 
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
@@ -26,6 +25,7 @@ pub(crate) struct ConversationPurpose {
 #[derive(Clone, Copy)]
 pub(crate) enum PurposeEvent {
     ColleaguesMessageShown { is_untrusted_request: bool },
+    GuardedTurn,
     TurnEnded,
     Prompted,
     WorkerStarted { is_for_colleague: bool },
@@ -56,7 +56,7 @@ pub(crate) fn apply(
         }
         PurposeEvent::TurnEnded => purpose.is_in_that_turn = false,
         PurposeEvent::Prompted => purpose.serves_colleague = purpose.is_in_that_turn,
-        PurposeEvent::WorkerStarted { is_for_colleague: true } => {
+        PurposeEvent::GuardedTurn | PurposeEvent::WorkerStarted { is_for_colleague: true } => {
             purpose.has_colleagues_text = true
         }
         PurposeEvent::WorkerStarted { is_for_colleague: false } => purpose.is_own_worker = true,
@@ -97,9 +97,7 @@ pub(crate) fn inherit_all(tx: &mut StoreTx<'_>, session: SessionId) -> Result<()
 
 /// Lists the ids of the conversations that have a colleague's text, whether or not a guard ran.
 pub(crate) fn with_colleagues_text(view: &StoreReader<'_>) -> Result<Vec<String>, StoreError> {
-    let sql = "SELECT conversation FROM conversation_purposes WHERE has_colleagues_text
-               UNION SELECT conversation FROM guarded_senders";
-    reported_ids(view, sql)
+    reported_ids(view, "SELECT conversation FROM conversation_purposes WHERE has_colleagues_text")
 }
 
 pub(crate) fn own_workers(view: &StoreReader<'_>) -> Result<Vec<String>, StoreError> {

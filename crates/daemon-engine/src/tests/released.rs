@@ -37,18 +37,19 @@ impl ReleasedDataFixture {
         let mut bench = self.start();
         bench.admin(0);
 
-        // Versions before 0.6.0 left unread mail with its agent after `ask: request`. One yes brings it back whole.
-        let was_withheld = self.text("answers.jsonl").contains("lost_right");
+        // Versions before 0.6.0 left unread mail with its agent after `ask: request`, or at a closed window. One yes brings it back whole.
+        let recorded = self.text("answers.jsonl");
         let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap();
         for request in waiting["requests"].as_array().unwrap() {
-            if request["hold"]["cause"] == "lost_right" && !was_withheld {
+            let cause = request["hold"]["cause"].as_str().unwrap_or_default();
+            if ["lost_right", "other_conversation"].contains(&cause) && !recorded.contains(cause) {
                 bench
                     .call(0, CONN, "request.answer", json!({"id": request["id"], "answer": "once"}))
                     .unwrap();
             }
         }
 
-        for line in self.text("answers.jsonl").lines() {
+        for line in recorded.lines() {
             let call: Value = serde_json::from_str(line).unwrap();
             let method = call["method"].as_str().unwrap();
             let result = bench.wait(0, CONN, method, call["params"].clone()).unwrap();
@@ -131,9 +132,11 @@ fn deletions_and_channel_changes_of_version_37716577_open_intact() {
 }
 
 #[test]
-fn a_request_of_37716577_that_no_conversation_has_seen_waits_for_the_person() {
+fn each_approval_of_37716577_still_works_in_its_window_and_in_no_other() {
     let old = ReleasedDataFixture::of("37716577/approvals");
-    let mut bench = old.check_answers();
+    old.check_answers();
+    let mut bench = old.start();
+    bench.admin(0);
     for (name, request) in old.json("approvals.json").as_object().unwrap() {
         let key = &request["key"];
         let window = json!({"key": key, "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
@@ -141,9 +144,13 @@ fn a_request_of_37716577_that_no_conversation_has_seen_waits_for_the_person() {
 
         let read = bench.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
         let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap().to_string();
-        assert_eq!(read.is_ok(), name == "read", "{name}");
-        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), name != "read", "{name}");
+        let must_wait = name == "waiting" || name == "closed";
+        assert_eq!(read.is_ok(), !must_wait, "{name}");
+        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), must_wait, "{name}");
     }
+
+    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
+    assert_eq!(attention["conversations"][0]["remaining"], 10);
 }
 
 #[test]

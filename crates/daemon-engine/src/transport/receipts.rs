@@ -35,7 +35,7 @@ pub(crate) fn advance_item_stage(
     item: &InboxRow,
     stage: ReceiptStage,
 ) -> Result<bool, StoreError> {
-    saved_conversations::record_shown_item(cx.tx, session, item)?;
+    saved_conversations::record_shown_item(cx.tx, engine.home.machine.as_ref(), session, item)?;
     let next_stage = Stage::from(stage);
     if !item.stage.advances_to(next_stage, Track::Mail) {
         return Ok(false);

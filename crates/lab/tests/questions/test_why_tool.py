@@ -53,7 +53,8 @@ def test_the_agent_gets_the_passage_no_guess_and_the_call_that_asks_a_colleague(
     assert "no file or commit" in turn.new
     turn = why(agent, turn, ".env:1")
     assert "SECRET-VALUE" not in turn.new
-    assert "messaging_why" in (turn := turn.call(*agent.shell("messaging why price.py:1 --to me"))).new
+    turn = turn.call(*agent.shell("messaging why price.py:1 --to me"))
+    assert "messaging_why" in turn.new
 
     turn = why(agent, turn, "tax.py", "Why is the tax rounded down?")
     assert lab.alice.cli("status")["needs"] == []
@@ -111,7 +112,9 @@ def test_a_subagent_a_worker_and_a_window_without_hooks_get_no_passage(lab, kind
         turn.start(("Agent", {"description": "Help", "prompt": "SUBAGENT-PROMPT"}))
     else:
         turn.start(("collaboration.spawn_agent", {"task_name": "help", "message": "SUBAGENT-PROMPT"}))
-    subagent, main = sorted([agent.model.next(), agent.model.next()], key=lambda turn: "SUBAGENT-PROMPT" not in turn.new)
+    subagent, main = sorted(
+        [agent.model.next(), agent.model.next()], key=lambda turn: "SUBAGENT-PROMPT" not in turn.new
+    )
     subagent = why(agent, subagent)
     assert "not for subagents" in subagent.new and PASSAGE not in subagent.new
     assert PASSAGE in why(agent, main).new
@@ -164,7 +167,8 @@ def test_a_worker_is_searched_unless_an_offer_has_started_it(lab, kind):
     write_line(agent, own, bob.work, "own")
     bob.cli("workers", "wait", "own")
 
-    assert "own-reason" in (turn := why(agent, turn, "own.py")).new
+    turn = why(agent, turn, "own.py")
+    assert "own-reason" in turn.new
     turn = why(agent, turn, "offered.py")
     assert "were not searched" in turn.new and "offered-reason" not in turn.new, turn.new
     lead.kill()

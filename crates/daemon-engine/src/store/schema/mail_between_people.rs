@@ -28,4 +28,6 @@ CREATE TABLE IF NOT EXISTS conversation_purposes (
   conversation TEXT PRIMARY KEY, serves_colleague INTEGER NOT NULL, is_in_that_turn INTEGER NOT NULL,
   has_colleagues_text INTEGER NOT NULL, is_own_worker INTEGER NOT NULL
 ) STRICT, WITHOUT ROWID;
+INSERT OR IGNORE INTO conversation_purposes SELECT conversation, 0, 0, 1, 0 FROM guarded_senders
+  WHERE (SELECT CAST(value AS INTEGER) FROM kv WHERE key = 'schema') < 13;
 ";

@@ -33,12 +33,11 @@ CREATE TABLE IF NOT EXISTS held_sends (
 CREATE TABLE IF NOT EXISTS backlogs (device TEXT PRIMARY KEY, after INTEGER NOT NULL) STRICT;
 ";
 
-/// Gives each older approval to the window that has seen its request. An unseen request waits for the person again,
-/// because older versions did not record which conversation they had allowed it for.
+/// Gives each older approval to the window that has its request. No later window gets it, even if that one is closed.
 const OLDER_APPROVALS: &str = "
 INSERT OR IGNORE INTO request_approvals
   SELECT inbox.id, session_name,
-    iif(stage = 'delivered' AND NOT pointed, '=', '?' || key_hash),
+    iif(kept_at IS NOT NULL AND stage = 'delivered', '=', '?' || key_hash),
     from_person, from_device, from_agent, coalesce(older.at, arrived_at),
     coalesce(older.at + 3600000, iif(conversation IS NULL, NULL, 0)), coalesce(remaining, 0),
     coalesce(remaining, iif(conversation IS NULL, 5, 0))

@@ -130,7 +130,8 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
         ("decline", "Deny this request from alice; they will be notified."),
         (
             "block",
-            "Block alice: deny this request and refuse everything they or their agents send you.",
+            "Block alice: deny this request and refuse everything they or their agents send you. \
+             Your agents can no longer write to them, but posts in a shared channel still reach them.",
         ),
     ] {
         let preview = town.preview(&id, answer, false).unwrap();

@@ -107,7 +107,7 @@ fn another_sender_cannot_reuse_a_pending_requests_id() {
 #[test]
 fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
     let mut town = ConsentFixture::of(&THREE);
-    town.says("alice", json!({"chat": "blocked", "ask": "no"}));
+    town.says("alice", json!({"chat": "muted", "ask": "no"}));
     let question = town.bench.send(&town.bob, "alice/api", "question");
     town.bench.advance(1_000);
     let held = town.bench.call(0, CONN, "request.list", json!({})).unwrap();

@@ -116,11 +116,13 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         ),
         (
             json!({"chat": "blocked"}),
-            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off.",
+            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off. \
+             Your agents can no longer write to them, but posts in a shared channel still reach them.",
         ),
         (
             json!({"chat": "blocked", "agentMail": "open", "ask": "open", "trust": true}),
-            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off.",
+            "For alice: chat blocked; agent chat blocked; requests to your agents refused; trust off. \
+             Your agents can no longer write to them, but posts in a shared channel still reach them.",
         ),
         (
             json!({}),

@@ -159,6 +159,9 @@ fn a_stopped_call_belongs_to_the_request_in_hand_and_never_to_a_declined_one() {
 fn a_block_outranks_the_approval_of_a_call() {
     for is_blocked in [false, true] {
         let (mut town, _) = ConsentFixture::in_guarded_turn();
+        // Without hooks, a request that was read once counts as taken up.
+        let window = json!({"name": "web", "agent": "test", "hooks": true});
+        town.bench.ask(&town.bob, "session.register", window).unwrap();
         let id = town.stop_call(json!({}))["pending"].take();
         town.allow_call(TERMINAL, &id).unwrap();
         if is_blocked {

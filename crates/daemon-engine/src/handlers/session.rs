@@ -99,7 +99,12 @@ pub(super) fn register(
     }
 
     options.is_running = engine.facts.is_running;
-    options.origin.is_interrupted = false;
+    // A hook or a command connects only for a moment, so its window has yet to return to the new daemon.
+    let is_brief = hooks == Some(true) || engine.ipc.is_agents_command(call.conn());
+    options.origin.is_interrupted = match &known {
+        Some(known) if is_brief => session_origins::get(cx.tx, known.id)?.is_interrupted,
+        _ => false,
+    };
     if let Some(known) = &known
         && hooks == Some(true)
         && options.folder.is_some()
@@ -147,6 +152,9 @@ pub(super) fn register(
                 .as_ref()
                 .map_or(ConversationEvent::UnguardedTurn, ConversationEvent::GuardedTurn);
             guarded_senders::apply(cx.tx, row.id, event)?;
+            if turn.guarded_for.is_some() {
+                conversation_purposes::apply(cx.tx, row.id, PurposeEvent::GuardedTurn)?;
+            }
         }
         if state == Some(SessionState::Idle) || hooks == Some(false) {
             guarded_senders::apply(cx.tx, row.id, ConversationEvent::TurnEnded)?;

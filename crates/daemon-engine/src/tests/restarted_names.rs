@@ -55,3 +55,28 @@ fn an_agent_keeps_its_name_across_restarts_for_as_long_as_it_runs() {
         }
     }
 }
+
+#[test]
+fn hooks_that_run_before_its_server_returns_do_not_give_an_agents_name_away() {
+    for hook_count in 0..4 {
+        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+        register(&mut bench, 901, [running(1), running(2)]);
+        bench.restart(0);
+
+        for conn in (0..hook_count).map(|number| 910 + number) {
+            let hook = ClientProcessAncestry {
+                process: Some(ended(conn)),
+                host: Some(running(1)),
+                ancestors: vec![running(1)],
+                ..Default::default()
+            };
+            bench.open_client(0, conn, SocketTier::Agent, hook);
+            let params = json!({"key": "the-key-of-the-window-with-number-901", "agent": "codex", "name": "shop", "hooks": true});
+            bench.call(0, conn, "session.register", params).unwrap();
+            bench.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
+        }
+
+        assert_eq!(register(&mut bench, 902, [running(10), running(11)]), "shop-2", "{hook_count}");
+        assert_eq!(register(&mut bench, 901, [running(1), running(2)]), "shop");
+    }
+}

@@ -13,6 +13,10 @@ pub enum TeamRepair {
     JoinAgain,
     /// The device lacks a key that it has published.
     ConfirmRestore,
+    /// The host waits for absent members, and so refuses the new key of a restored one.
+    StopWaiting,
+    /// The device has hosted the team's relay, and no longer does.
+    HostAgain,
 }
 
 impl TeamRepair {
@@ -25,6 +29,13 @@ impl TeamRepair {
             Some(Self::StopDuplicate)
         } else if is_forked {
             Some(Self::JoinAgain)
+        } else if status.has_hosted_relay.is_some()
+            && status.hosts_relay.is_none()
+            && status.relay.state != RelayState::Connected
+        {
+            Some(Self::HostAgain)
+        } else if !status.blocked_members.is_empty() {
+            Some(Self::StopWaiting)
         } else {
             status.missing_key_at.map(|_| Self::ConfirmRestore)
         }
@@ -38,6 +49,12 @@ impl TeamRepair {
             }
             Self::JoinAgain => {
                 "compare `messaging team list` with an admin, who must repeat any removal that is missing there. If the host was restored or replaced, have them remove and invite you, and run `messaging join -`. If you are the only admin, run `messaging team host`."
+            }
+            Self::StopWaiting => {
+                "if this computer was only asleep or off, run `messaging team finish-move`. Then have them run `messaging identity rotate-enc --restored` again."
+            }
+            Self::HostAgain => {
+                "run `messaging team host`, and send the members the line that it prints."
             }
             Self::ConfirmRestore => {
                 "if you restored this device, run `messaging identity rotate-enc --restored`. Until then, it rejects new messages. If you did not, somebody else has its keys: have an admin run `messaging team remove PERSON@DEVICE` for it."

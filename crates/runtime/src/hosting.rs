@@ -49,6 +49,12 @@ impl HostedRelayConfig {
         Self::read_file(&home.join(SETTINGS)).ok()
     }
 
+    /// Whether a home has a relay's settings, even if they are damaged or the relay was stopped.
+    #[must_use]
+    pub fn has_settings(home: &Path) -> bool {
+        [SETTINGS, STOPPED].iter().any(|name| home.join(name).exists())
+    }
+
     /// Returns why a home's settings cannot be read, if it has any.
     #[must_use]
     pub fn read_error(home: &Path) -> Option<PathError> {

@@ -20,6 +20,8 @@ const DAY_MS: u64 = 86_400_000;
 /// The first two people are admins. The last one's device may be removed.
 const PEOPLE: usize = 4;
 const REMOVABLE: usize = 3;
+/// The member who may restore a backup.
+const RESTORED: usize = 2;
 
 /// Something that happens to the host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,17 +36,28 @@ pub enum HostIncident {
     Takeover,
     /// It is copied to a new laptop, and stays on.
     Migration,
+    /// Its relay's folder is deleted.
+    DeletedRelay,
+    /// It sleeps while a member restores an old backup, and another member stays away.
+    RestoredMember,
 }
 
 impl HostIncident {
     /// Every incident.
-    pub const ALL: [Self; 5] =
-        [Self::Sleep, Self::RestoredSnapshot, Self::RestoredDisk, Self::Takeover, Self::Migration];
+    pub const ALL: [Self; 7] = [
+        Self::Sleep,
+        Self::RestoredSnapshot,
+        Self::RestoredDisk,
+        Self::Takeover,
+        Self::Migration,
+        Self::DeletedRelay,
+        Self::RestoredMember,
+    ];
 
     /// Returns a seed's first incident.
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
-        Self::ALL[usize::try_from(seed % 5).unwrap_or_default()]
+        Self::ALL[usize::try_from(seed % 7).unwrap_or_default()]
     }
 }
 
@@ -132,13 +145,22 @@ impl HostingSim {
             HostIncident::RestoredDisk => self.restore_host(false),
             HostIncident::Takeover => self.replace_host(),
             HostIncident::Migration => self.migrate_host(),
+            HostIncident::DeletedRelay => {
+                self.pass_days(None);
+                self.team.world.stop_hosting(self.device(self.host));
+                return self.repair_and_check(None);
+            }
+            HostIncident::RestoredMember => {
+                self.restore_member();
+                return self.repair_and_check(Some(REMOVABLE));
+            }
         }
 
         self.pass_days(None);
         if self.dice.chance(15) {
             self.may_fork |= self.remove_member();
         }
-        self.repair_and_check();
+        self.repair_and_check(None);
     }
 
     fn restore_host(&mut self, is_snapshot: bool) {
@@ -154,6 +176,18 @@ impl HostingSim {
             || (is_snapshot && !self.team.world.mark_as_snapshot(device))
         {
             self.team.violations.push("the backup cannot be restored".to_owned());
+        }
+    }
+
+    fn restore_member(&mut self) {
+        self.team.pause(0);
+        let device = self.device(RESTORED);
+        let backup = self.team.world.copy_home(device);
+        self.pass_days(None);
+
+        self.team.pause(0);
+        if !backup.is_some_and(|backup| self.team.world.put_home(device, &backup)) {
+            self.team.violations.push("the member's backup cannot be restored".to_owned());
         }
     }
 

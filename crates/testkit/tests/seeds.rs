@@ -245,10 +245,9 @@ fn a_team_outlives_each_incident_of_its_host() {
 }
 
 #[test]
-fn each_incident_but_sleep_breaks_a_team_whose_host_believes_its_relay() {
-    for incident in
-        HostIncident::ALL.into_iter().filter(|incident| *incident != HostIncident::Sleep)
-    {
+fn each_restore_or_change_of_host_breaks_a_team_whose_host_believes_its_relay() {
+    use HostIncident::{Migration, RestoredDisk, RestoredSnapshot, Takeover};
+    for incident in [RestoredSnapshot, RestoredDisk, Takeover, Migration] {
         let mut seeds = (0..100).filter(|seed| HostIncident::of_seed(*seed) == incident);
         assert!(
             seeds.any(|seed| !hosting::run_undefended(seed).violations.is_empty()),

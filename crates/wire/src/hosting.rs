@@ -9,6 +9,9 @@ pub const HOST: &str = "host";
 /// Starts the feature of a host that waits for the members. The rest is the time since which its relay may lack entries, in ms.
 pub const WAITS_SINCE: &str = "host-waits-since-";
 
+/// The device was restored without its newest key, and rejects mail until the relay accepts a new one.
+pub const NEEDS_NEW_KEY: &str = "needs-new-key";
+
 /// After this long without a presence, a host counts as having been away.
 pub const ABSENCE_MS: u64 = 300_000;
 

@@ -47,6 +47,8 @@ pub(super) fn list(
             latest::AgentView::from(view(cx.tx, &row, engine.waiters.has_waiter(row.id))?);
         agent.activity = super::activity::activity(engine, row.id);
         agent.last_words = crate::store::stalled::last_words(cx.tx, row.id)?;
+        let pause_ms = engine.waiters.pause_ms(row.id, cx.mono());
+        agent.wakes_resume_at = (pause_ms > 0).then(|| cx.wall().plus(pause_ms));
         response.agents.push(agent);
     }
     response.agents.sort_by_cached_key(|entry| (Reverse(entry.last_at), entry.agent.clone()));

@@ -58,6 +58,9 @@ pub(super) fn status(
 fn describe_host(engine: &DaemonEngine, view: &StoreReader<'_>, status: &mut DaemonStatus) {
     let awaited = host_wait::awaited_members(engine, view).unwrap_or_default();
     status.hosts_relay = engine.link.is_to_own_relay.then_some(True);
+    status.has_hosted_relay =
+        host_wait::has_hosted_relay(engine, view).unwrap_or_default().then_some(True);
+    status.blocked_members = host_wait::blocked_members(engine, view).unwrap_or_default();
     status.rotation_waits_for = (!awaited.is_empty()).then(|| {
         awaited.iter().map(|member| format!("{}@{}", member.person, member.label)).collect()
     });

@@ -88,15 +88,21 @@ pub(crate) fn finish(
     kv::delete(cx.tx, kv::HOST_WAIT)
 }
 
-/// Starts or ends a host's wait, and returns the features for its next presence.
+/// Starts or ends a host's wait, and returns the features for a host's or a member's next presence.
 pub(crate) fn update(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<Vec<String>, StoreError> {
     if !engine.link.is_to_own_relay {
-        return Ok(Vec::new());
+        let needs_key = engine.realm.team_roster().is_some() && engine.is_restored();
+        return Ok(if needs_key { vec![hosting::NEEDS_NEW_KEY.to_owned()] } else { Vec::new() });
     }
     notice_absence(cx)?;
+    if let Some(url) = &engine.config.relay
+        && !has_hosted_relay(engine, cx.tx)?
+    {
+        kv::set(cx.tx, kv::HOSTED_RELAY, url.as_str())?;
+    }
 
     let mut features = vec![hosting::HOST.to_owned()];
     if let Some(mut wait) = HostWait::load(cx.tx)? {
@@ -219,6 +225,33 @@ pub(crate) fn awaited_members<'a>(
             && !wait.connected.contains(&member.machine)
     };
     Ok(roster.members().filter(is_awaited).collect())
+}
+
+/// Whether this device has ever hosted the team's present relay.
+pub(crate) fn has_hosted_relay(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+) -> Result<bool, StoreError> {
+    let hosted = kv::get(view, kv::HOSTED_RELAY)?;
+    Ok(engine.config.relay.as_ref().is_some_and(|url| hosted.as_deref() == Some(url.as_str())))
+}
+
+/// Lists the members that say that they need a new key, which this host's wait keeps them from publishing.
+pub(crate) fn blocked_members(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+) -> Result<Vec<String>, StoreError> {
+    if awaited_members(engine, view)?.is_empty() {
+        return Ok(Vec::new());
+    }
+    let needs_key = |row: &PresenceRow| {
+        row.body.features.iter().any(|feature| feature.as_str() == hosting::NEEDS_NEW_KEY)
+    };
+    let devices = presence::all(view)?
+        .into_iter()
+        .filter(needs_key)
+        .filter_map(|row| engine.realm.device(&row.device));
+    Ok(devices.map(|device| engine.realm.describe_device(device)).collect())
 }
 
 /// Whether a host's scheduled rotation must wait. Its relay refuses those of the members.

@@ -55,6 +55,8 @@ pub(crate) const TEAM_MOVE: &str = "team.move";
 pub(crate) const ONLINE_AT: &str = "link.online_at";
 /// The members that have connected since this host was last away.
 pub(crate) const HOST_WAIT: &str = "team.host_wait";
+/// The URL of the relay that this device has last hosted. It outlasts the relay's own folder.
+pub(crate) const HOSTED_RELAY: &str = "team.hosted_relay";
 /// When its last absence of more than seven days began.
 pub(crate) const OFFLINE_SINCE: &str = "link.offline_since";
 /// When that absence ended.

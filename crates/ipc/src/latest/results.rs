@@ -61,6 +61,9 @@ grown! {
         /// How its last turn ended, if that waits for the person.
         #[serde(skip_serializing_if = "Option::is_none")]
         last_words: Option<LastWords>,
+        /// When mail can wake it again, if it has been woken ten times in ten minutes.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        wakes_resume_at: Option<messaging_core::time::Ms>,
     }
 
     /// A pending permission prompt.
@@ -123,6 +126,12 @@ grown! {
         /// Set if this device hosts the team's relay.
         #[serde(skip_serializing_if = "Option::is_none")]
         hosts_relay: Option<crate::scalars::True>,
+        /// Set if this device has hosted the team's present relay, whether or not it still does.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        has_hosted_relay: Option<crate::scalars::True>,
+        /// On a host that waits for members, the restored devices that cannot publish a new key until it stops waiting.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        blocked_members: Vec<String>,
         /// When the key that a restored device of a team lacks was published.
         #[serde(skip_serializing_if = "Option::is_none")]
         missing_key_at: Option<messaging_core::time::Ms>,

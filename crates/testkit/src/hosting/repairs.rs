@@ -11,10 +11,19 @@ use crate::sim_team::NAMES;
 const ROUNDS: usize = 4;
 
 impl HostingSim {
-    pub(super) fn repair_and_check(&mut self) {
+    /// The team must work without the `absent` person, who returns only afterwards.
+    pub(super) fn repair_and_check(&mut self, absent: Option<usize>) {
+        let absent_device = absent.and_then(|person| self.devices[person].take());
         let everybody: Vec<_> = (0..PEOPLE).collect();
         self.begin_day(&everybody);
         self.team.advance(2 * MINUTE_MS);
+        if let Some(person) = absent {
+            self.repair_all();
+            self.check_messages_arrive();
+            self.devices[person] = absent_device;
+            self.begin_day(&everybody);
+            self.team.advance(2 * MINUTE_MS);
+        }
 
         let removed = self.device_id(REMOVABLE);
         let is_removal_known = self.devices[REMOVABLE].is_none()
@@ -23,13 +32,7 @@ impl HostingSim {
         // A device that the new host has missed can move once an up-to-date one has.
         self.follow_line(0..PEOPLE);
         self.follow_line(0..PEOPLE);
-        for _ in 0..ROUNDS {
-            self.team.advance(2 * MINUTE_MS);
-            let repairs = self.people().into_iter().filter(|person| self.repair(*person)).count();
-            if repairs == 0 {
-                break;
-            }
-        }
+        self.repair_all();
 
         if self.duplicate.is_some() {
             self.team
@@ -41,6 +44,16 @@ impl HostingSim {
             self.team.violations.push("removal: it was undone".to_owned());
         }
         self.check_messages_arrive();
+    }
+
+    fn repair_all(&mut self) {
+        for _ in 0..ROUNDS {
+            self.team.advance(2 * MINUTE_MS);
+            let repairs = self.people().into_iter().filter(|person| self.repair(*person)).count();
+            if repairs == 0 {
+                break;
+            }
+        }
     }
 
     /// Lists the people in the team, the host first.
@@ -85,7 +98,17 @@ impl HostingSim {
             }
             TeamRepair::ConfirmRestore => {
                 let params = json!({"restored": !self.team.world.hosts_are_unaware});
-                self.change_team(device, "identity.rotateEnc", params);
+                // Nobody tells a member that the host could help. The host's own `doctor` must.
+                if person == self.host {
+                    self.change_team(device, "identity.rotateEnc", params);
+                } else {
+                    self.team.call(device, "identity.rotateEnc", params);
+                }
+            }
+            TeamRepair::StopWaiting => _ = self.team.must(device, "team.finishMove", json!({})),
+            TeamRepair::HostAgain => {
+                self.start_hosting(person, true);
+                self.follow_line(0..PEOPLE);
             }
             TeamRepair::JoinAgain => self.join_again(person),
         }

@@ -125,6 +125,11 @@ impl NewsWaiters {
         self.refresh_waking_senders(session, now)
     }
 
+    /// Returns for how many ms a session's budget allows no wake.
+    pub(crate) fn pause_ms(&self, session: SessionId, now: Mono) -> u64 {
+        self.budget.wait(&(session, false), now)
+    }
+
     /// Returns the number of sessions that have a waiter.
     pub(crate) fn len(&self) -> usize {
         self.by_session.len()

@@ -26,6 +26,7 @@ use crate::error::CliError;
 use crate::globals::GlobalArgs;
 use crate::render::{self, KeyValueList};
 use crate::screen::OutputSettings;
+use crate::screen::wrap_for_stderr;
 use crate::{access, guarded_text, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
@@ -257,7 +258,8 @@ impl CliContext {
     pub(crate) fn print_note(&self, text: &str) {
         if !self.globals.quiet && !self.globals.json {
             // Ignore a closed stderr.
-            let _ = writeln!(std::io::stderr(), "{}", self.escape_for_output(text));
+            let _ =
+                writeln!(std::io::stderr(), "{}", wrap_for_stderr(&self.escape_for_output(text)));
         }
     }
 
@@ -270,7 +272,7 @@ impl CliContext {
 
     /// Prints already sanitized text to stderr, even in quiet mode.
     pub(crate) fn print_to_stderr(&self, text: &str) {
-        let _ = write!(std::io::stderr(), "{}", self.escape_for_output(text));
+        let _ = write!(std::io::stderr(), "{}", wrap_for_stderr(&self.escape_for_output(text)));
     }
 
     /// Prints one event of a stream: a JSON line, or text for a person.

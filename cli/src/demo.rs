@@ -38,6 +38,7 @@ use ui_scenario::UiDemoScenario;
 #[derive(Clone, Copy)]
 pub(crate) enum DemoScript {
     Story,
+    Agents,
     Protocol,
     Directory,
 }
@@ -56,6 +57,9 @@ pub(crate) async fn run(
         match script {
             DemoScript::Story => {
                 story::run(context, &mut processes, &mut printer).await.map(|()| json!({}))
+            }
+            DemoScript::Agents => {
+                story::run_agents(context, &mut processes, &mut printer).await.map(|()| json!({}))
             }
             DemoScript::Directory => {
                 let reminders = printer
@@ -88,8 +92,13 @@ pub(crate) async fn run(
     let folder = kept_folder
         .map_or_else(|| "deleted.".to_owned(), |folder| format!("kept: {}", folder.display()));
     let closing_message = format!("\nEverything has stopped, and the folder is {folder}\n");
-    Ok(CliOutput::new(document, closing_message)
-        .with_note("Next: `messaging init` sets up your own agents."))
+    let next_step = match script {
+        DemoScript::Story => {
+            "Next: try `messaging why FILE:LINE` in your own repository. It needs no set-up."
+        }
+        _ => "Next: `messaging init` sets up your own agents.",
+    };
+    Ok(CliOutput::new(document, closing_message).with_note(next_step))
 }
 
 /// Opens the terminal interface on a small live scene, and stops the scene when the interface
@@ -101,7 +110,7 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     let shell = DemoShell::new(context, processes.path());
     // Only Codex can be continued without hooks, when the person asks for a change.
     let has_scripts = repository::create(&shell, &[repository::CODEX]).is_ok();
-    let setup_future = UiDemoScenario::set_up(&mut processes, has_scripts.then_some(&shell));
+    let setup_future = UiDemoScenario::set_up(&mut processes, &shell, has_scripts);
     let scene = tokio::select! {
         biased;
         () = termination_signals.next() => Ok(None),

@@ -128,7 +128,11 @@ impl CliError {
             let error = json!({"error": {"code": self.code, "message": message, "remedy": remedy}});
             render::format_json(&error, false) + "\n"
         } else {
-            format!("{}\n{}\n", render::safe_line(&message), render::safe_line(&remedy))
+            crate::screen::wrap_for_stderr(&format!(
+                "{}\n{}\n",
+                render::safe_line(&message),
+                render::safe_line(&remedy)
+            ))
         }
     }
 }

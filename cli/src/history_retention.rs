@@ -36,10 +36,7 @@ pub(crate) async fn offer(context: &CliContext) -> Result<(), CliError> {
         return Ok(());
     }
 
-    let question = format!(
-        "\n{}\nKeep them for a year? [y/N] ",
-        prompt::wrap(&describe_offer(&retention, days))
-    );
+    let question = format!("\n{}\nKeep them for a year? [y/N] ", describe_offer(&retention, days));
     if prompt::ask_yes_or_no(&question).await? {
         // The file may have changed while the question waited.
         read(context)?.extend().map_err(to_cli_error)?;

@@ -147,12 +147,6 @@ fn wrap_question(sentence: &str, width: usize) -> String {
     render::wrap_with_prefix(width, "", "  ", &render::safe_line(sentence)).join("\n")
 }
 
-/// Wraps prose for the terminal of the prompts.
-pub(crate) fn wrap(prose: &str) -> String {
-    render::wrap_with_prefix(screen::prompt_terminal_width(), "", "", &render::safe_line(prose))
-        .join("\n")
-}
-
 /// Asks for a secret, with terminal echo off.
 pub(crate) async fn ask_secret(question: &str) -> Result<String, CliError> {
     // This future holds the guard, not the reading thread, so that echo is restored when Ctrl-C
@@ -211,7 +205,8 @@ pub(crate) fn show_question(question: &str, is_secret: bool) -> impl Sized + use
 /// Writes a part of a question.
 pub(crate) fn write(text: &str) {
     let mut stderr = std::io::stderr();
-    let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
+    let _ =
+        stderr.write_all(screen::wrap_for_stderr(text).as_bytes()).and_then(|()| stderr.flush());
 }
 
 /// A guard that ends a question's row on drop. Ctrl-C and Ctrl-D print no newline, and later output

@@ -40,6 +40,14 @@ pub(crate) fn prompt_terminal_width() -> usize {
     prompt_terminal_size().map_or(WIDTH, |(width, _)| width)
 }
 
+/// Wraps prose for standard error. A pipe gets it as it is.
+pub(crate) fn wrap_for_stderr(prose: &str) -> String {
+    match prompt_terminal_size() {
+        Some((columns, _)) => messaging_actions::text::wrap_prose(columns, prose),
+        None => prose.to_owned(),
+    }
+}
+
 /// The output settings of a command.
 #[derive(Clone, Debug)]
 pub(crate) struct OutputSettings {

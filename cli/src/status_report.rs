@@ -12,6 +12,7 @@ use std::time::Duration;
 use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::{AttentionItemSummary, AwaitedExchange};
+use messaging_actions::team_repair::TeamRepair;
 use messaging_actions::team_repair::describe_silent_host;
 use messaging_actions::wording::count_with_noun;
 use messaging_actions::worker_rows::WorkerRow;
@@ -104,6 +105,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) has_classical_tls: bool,
     /// Whether the team's route leads to this computer. Its daemon does not use that route itself.
     pub(crate) hosts_route: bool,
+    /// Whether this computer has hosted the team's relay, and has nothing left of its settings.
+    pub(crate) has_lost_relay_folder: bool,
     /// Why the members cannot use that route.
     pub(crate) route_failure: Option<CliError>,
     /// Whether the hosted relay has had too little time to reach its rendezvous server.
@@ -152,6 +155,8 @@ impl StatusCommandData {
         Ok(Self {
             awaited_devices: awaited_members.iter().map(team::member_name).collect(),
             hosts_route: hosting_home.is_some(),
+            has_lost_relay_folder: TeamRepair::of(&status) == Some(TeamRepair::HostAgain)
+                && context.home().is_ok_and(|home| !HostedRelayConfig::has_settings(&home)),
             route_failure: hosting_home.and_then(|home| probe::check_rendezvous(&home).err()),
             is_route_starting: probe::may_be_connecting(
                 context.screen.now.distance(status.started_at),

@@ -10,18 +10,19 @@ use crate::demo::{self, DemoScript};
 use crate::error::CliError;
 use crate::render::CliOutput;
 
-/// Watch a colleague get an answer, and agents ask each other and work in parallel
+/// Watch a colleague ask why you changed a line, and get the answer
 ///
-/// A colleague asks why you changed a line, and you see what the relay saw of it. Then two of your own agents talk to each
-/// other. Finally, two workers run in parallel and are merged; that part needs git, and is left out on Windows.
+/// You also see what the relay saw of it. With --agents, two of your own agents talk to each other instead. Then two workers
+/// run in parallel and are merged; that part needs git, and is left out on Windows.
 ///
 /// The demo runs a relay and two daemons in a temporary folder, and scripts play the agents. Your own data is not touched,
 /// and nothing leaves this computer.
 ///
-/// With --ui, opens `messaging ui` on a worker to review, and on scripted agents that answer what you send and allow.
+/// With --ui, opens `messaging ui` on a question to answer, a worker to review, and scripted agents that answer what you send and allow.
 ///
 /// Examples:
 ///   messaging demo
+///   messaging demo --agents
 ///   messaging demo --ui
 ///   messaging demo --directory
 ///   messaging demo --protocol --speed slow
@@ -40,6 +41,9 @@ pub(crate) struct DemoArgs {
     /// Show a key directory instead: two organisations, a contact request, a question, and a replaced key that is detected
     #[arg(long, conflicts_with_all = ["ui", "protocol"])]
     directory: bool,
+    /// Show your own agents and two workers instead
+    #[arg(long, conflicts_with_all = ["ui", "protocol", "directory"])]
+    agents: bool,
     /// Keep the temporary folder and print its path
     #[arg(long)]
     keep: bool,
@@ -73,6 +77,7 @@ impl DemoArgs {
         let script = match (self.directory, is_protocol) {
             (true, _) => DemoScript::Directory,
             (_, true) => DemoScript::Protocol,
+            _ if self.agents => DemoScript::Agents,
             _ => DemoScript::Story,
         };
         demo::run(context, script, self.keep, pause).await

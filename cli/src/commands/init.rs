@@ -9,7 +9,9 @@
 mod harnesses;
 
 use messaging_actions::names::DisplayNames;
+use messaging_actions::text::wrap_prose;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
+use messaging_core::roster::Role;
 use messaging_core::route::RelayRoute;
 use messaging_harness::table::Harness;
 use messaging_ipc::current::call;
@@ -28,7 +30,7 @@ use crate::health::platform::{LOCAL_HOME, shared_home_warning};
 use crate::home::{keyring_advice, switch};
 use crate::mailbox::CliMailbox;
 use crate::network::NetworkVariablesPlan;
-use crate::prompt::plan::confirm;
+use crate::prompt::plan;
 use crate::render::{self, CliOutput, KeyValueList, path};
 use crate::status_report::PERSONAL;
 use crate::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
@@ -93,6 +95,9 @@ pub(super) struct InitStepsArgs {
     /// Do not turn on desktop notifications
     #[arg(long)]
     no_notify: bool,
+    /// Print the plan with its files and explanations, and change nothing
+    #[arg(long)]
+    pub(super) explain: bool,
 }
 
 impl InitArgs {
@@ -103,7 +108,9 @@ impl InitArgs {
         };
         let token = self.token.read_for_route(self.route.as_ref())?;
         let servers = self.route.as_ref().map(|route| &route.rendezvous);
-        crate::team::token::save(context, token.as_ref(), servers)?;
+        if !self.steps.explain {
+            crate::team::token::save(context, token.as_ref(), servers)?;
+        }
 
         let options = InitTeamOptions {
             person: self.person,
@@ -114,7 +121,7 @@ impl InitArgs {
             key: self.key,
             route: self.route,
         };
-        self.steps.set_up(context, options).await
+        self.steps.set_up(context, options, "messaging init").await
     }
 }
 
@@ -133,9 +140,13 @@ impl InitStepsArgs {
         self,
         context: &CliContext,
         options: InitTeamOptions,
+        command: &str,
     ) -> Result<CliOutput, CliError> {
         let plan = self.plan(context, options).await?;
-        if !plan.steps.is_empty() && !confirm(context, &plan.steps).await? {
+        if self.explain {
+            return Ok(plan::explain(context, &plan.steps));
+        }
+        if !plan.steps.is_empty() && !plan::confirm_briefly(context, &plan.steps, command).await? {
             return Ok(CliOutput::declined());
         }
         let offer_history =
@@ -284,6 +295,7 @@ impl InitPlan {
             (false, true) => "Already set up; nothing was changed.",
             (false, false) => "Ready.",
         };
+        let heading = wrap_prose(context.screen.columns(), heading);
         let text = format!("{heading}\n{}", facts.render(&context.screen));
         let exit_code =
             if harness_plan.has_failed() { CliExitCode::Failed } else { CliExitCode::Done };
@@ -325,20 +337,23 @@ fn team_facts(status: &DaemonStatus, names: &DisplayNames, shows_identity: bool)
 
 fn next_steps(status: &DaemonStatus, harnesses: &InitHarnessPlan) -> String {
     let mut text = format!("\nNext:\n{}", harnesses.first_suggestion());
-    let team_suggestion = match &status.team {
-        Some(team) if team.role == messaging_core::roster::Role::Admin => {
-            ("messaging invite NAME", "invite a teammate")
-        }
-        None => ("messaging people search NAME", "find a colleague"),
-        Some(_) => ("messaging contact list", "see your teammates and their agents"),
-    };
-    for (command, purpose) in [
+    let mut suggestions = vec![("messaging why FILE:LINE", "find out why a line is as it is")];
+    if status.team.as_ref().is_none_or(|team| team.members > 1) {
+        suggestions.push(("messaging answer", "answer a colleague's question"));
+    }
+    suggestions.extend([
         ("messaging agents", "list your running agents"),
-        ("messaging task send me/NAME \"Run the tests\"", "give one of them a task"),
-        ("messaging inbox", "read what they wrote to you (me/cli)"),
-        team_suggestion,
-    ] {
-        text += &format!("\n  {command:<45}{purpose}");
+        ("messaging ask me/NAME TEXT", "ask one of them"),
+        match &status.team {
+            Some(team) if team.role == Role::Admin => {
+                ("messaging invite NAME", "invite a teammate")
+            }
+            Some(_) => ("messaging contact list", "see your teammates"),
+            None => ("messaging people search NAME", "find a colleague"),
+        },
+    ]);
+    for (command, purpose) in suggestions {
+        text += &format!("\n  {command:<28} {purpose}");
     }
     text
 }

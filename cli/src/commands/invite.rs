@@ -10,7 +10,7 @@ use crate::context::CliContext;
 use crate::control::logout;
 use crate::control::startup::DaemonStartupPlan;
 use crate::error::CliError;
-use crate::prompt::plan::confirm;
+use crate::prompt::plan::{confirm_briefly, explain};
 use crate::render::CliOutput;
 use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
 use crate::team::invitee::InviteeArgs;
@@ -76,7 +76,12 @@ impl InviteArgs {
                 init_plan.as_ref().map_or_else(|| startup_plan.steps(), |plan| plan.steps.clone());
             steps.extend(hosting_plan.steps());
             steps.push(format!("Print an invitation for {}", self.invitee.name));
-            if !confirm(context, &steps).await? {
+            if self.steps.explain {
+                return Ok(explain(context, &steps));
+            }
+            if !confirm_briefly(context, &steps, &format!("messaging invite {}", self.invitee.name))
+                .await?
+            {
                 return Ok(CliOutput::declined());
             }
 
@@ -88,14 +93,19 @@ impl InviteArgs {
                     host().await?;
                 }
             }
+        } else if self.steps.explain {
+            return Ok(explain(
+                context,
+                &[format!("Print an invitation for {}", self.invitee.name)],
+            ));
         } else {
-            probe::await_rendezvous(context).await?;
+            probe::await_rendezvous(context).await.map_err(suggest_address)?;
         }
         if let Some(report) = &setup_report {
             context.print_note(&report.text);
         }
 
-        probe::check_rendezvous(&context.home()?)?;
+        probe::check_rendezvous(&context.home()?).map_err(suggest_address)?;
         let mut report = self
             .invitee
             .create_ticket(context, &context.connect().await?, |_| String::new())
@@ -119,6 +129,14 @@ impl InviteArgs {
     }
 }
 
+fn suggest_address(fault: CliError) -> CliError {
+    let remedy = format!(
+        "{} On one network or VPN you need no server: add `--address HOST`, with this computer's address.",
+        fault.remedy
+    );
+    fault.with_remedy_for_code(Code::RelayUnavailable, remedy)
+}
+
 /// Plans the relay of an existing team, if it has none or the options change it.
 async fn plan_hosting(
     context: &CliContext,
@@ -137,6 +155,10 @@ async fn plan_hosting(
     let reach = match fetch_daemon_status(&link).await?.released.relay.url {
         None => reach.or_default_rendezvous(context)?,
         Some(_) if !reach.has_any_option() => return Ok(None),
+        // An invitation with a route leads only through its server, so one that is down must give way to the address.
+        relay if relay == hosted_relay && probe::check_rendezvous(&context.home()?).is_err() => {
+            reach.address_without_rendezvous()
+        }
         relay if relay == hosted_relay => reach,
         Some(_) => {
             return Err(CliError::usage(

@@ -47,6 +47,6 @@ impl JoinArgs {
             label: self.label,
             ..InitTeamOptions::default()
         };
-        self.steps.set_up(context, options).await
+        self.steps.set_up(context, options, "messaging join -").await
     }
 }

@@ -12,6 +12,7 @@ use crate::context::CliContext;
 use crate::control::service::DaemonUserService;
 use crate::error::CliError;
 use crate::offers::offer_names;
+use crate::prompt::plan::explanation;
 use crate::render::path::display_path;
 use crate::{control, render};
 
@@ -74,14 +75,15 @@ impl DaemonStartupPlan {
     /// Describes the planned steps.
     pub(crate) fn steps(&self) -> Vec<String> {
         let file = if self.must_install { self.service_file() } else { None };
-        let install_step = file.map(|file| {
-            format!(
-                "Install a user service that starts the daemon at login: {}",
-                display_path(file)
-            )
+        let install_steps = file.map(|file| {
+            [
+                "Install a user service that starts the daemon at login".to_owned(),
+                explanation(&display_path(file)),
+            ]
         });
-        install_step
+        install_steps
             .into_iter()
+            .flatten()
             .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
             .chain(self.resumed.iter().map(|what| format!("Resume {what}")))
             .chain(self.restart.map(|why| format!("Restart the daemon, {why}")))

@@ -1,4 +1,4 @@
-//! The default demo: a colleague's question, a question between your own agents, and two workers.
+//! The default demo, with a colleague's question, and that of `--agents`, with your own agents and two workers.
 //! Spec: §11
 
 use std::path::Path;
@@ -24,8 +24,24 @@ use crate::error::CliError;
 const OWN_QUESTION: &str = "What will you call the new endpoint?";
 const OWN_ANSWER: &str = "POST /refunds. I am writing it now.";
 
-/// Tells the story up to stopping the programs.
+/// Shows a colleague's question, on one screen of 80 by 24.
 pub(super) async fn run(
+    context: &CliContext,
+    processes: &mut DemoProcesses,
+    printer: &mut DemoPrinter<'_>,
+) -> Result<(), CliError> {
+    printer
+        .print_line("You are Alice, in a temporary folder. A script plays Bob; the rest is real.");
+    let mut team = DemoTeam::start(processes).await?;
+    let shell = DemoShell::new(context, processes.path());
+
+    let has_repository = repository::create(&shell, &[]).is_ok();
+    let question = question::run(context, &mut team, &shell, printer, has_repository).await?;
+    show_relays_view(processes.path(), &team.frames, &question, printer).await
+}
+
+/// Shows the person's own agents, and then two workers.
+pub(super) async fn run_agents(
     context: &CliContext,
     processes: &mut DemoProcesses,
     printer: &mut DemoPrinter<'_>,
@@ -35,18 +51,12 @@ pub(super) async fn run(
     );
     printer.print_line("Where a command asks for confirmation, the demo answers yes.");
     let mut team = DemoTeam::start(processes).await?;
-
     team.alice.register_agent("docs", "codex", "main").await?;
     team.alice.register_agent("api", "claude-code", "main").await?;
-
-    let shell = DemoShell::new(context, processes.path());
-
-    let created = repository::create(&shell, &[repository::CLAUDE, repository::CODEX]);
-    let question = question::run(context, &mut team, &shell, printer, created.is_ok()).await?;
-    show_relays_view(processes.path(), &team.frames, &question, printer).await?;
     ask_own_agent(&mut team, printer).await?;
 
-    match created {
+    let shell = DemoShell::new(context, processes.path());
+    match repository::create(&shell, &[repository::CLAUDE, repository::CODEX]) {
         Ok(()) => merge_two_workers(&shell, printer).await,
         Err(reason) => {
             printer.print_line(&format!("\nThe part about workers is left out: {reason}."));

@@ -10,7 +10,9 @@ use messaging_ipc::shapes::{InboxItem, TaskOrMessage};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::people::wait_for_request;
 use super::processes::DemoProcesses;
+use super::question::{FILE, QUESTION};
 use super::shell::{DemoShell, ShownOutput};
 use super::team::{DemoTeam, ScriptedDevice, session_key};
 use crate::error::CliError;
@@ -25,7 +27,8 @@ impl UiDemoScenario {
     /// Starts the programs, and creates the history that the person sees first.
     pub(super) async fn set_up(
         processes: &mut DemoProcesses,
-        with_worker: Option<&DemoShell<'_>>,
+        shell: &DemoShell<'_>,
+        has_repository: bool,
     ) -> Result<Self, CliError> {
         let team = DemoTeam::start(processes).await?;
         let DemoTeam { alice, bob, .. } = &team;
@@ -45,7 +48,17 @@ impl UiDemoScenario {
         alice.send("web", "bob/review", "task", "Review the new checkout form.").await?;
         bob.call("conv.subscribe", json!({})).await?;
 
-        if let Some(shell) = with_worker {
+        // This creates the mailbox that the interface opens.
+        shell.run_messaging(&["inbox"], ShownOutput::Nothing, 0)?;
+        let place = format!("{FILE}:1");
+        let question = match has_repository {
+            true => vec!["why", &place, QUESTION, "--to=alice/cli@desk", "--no-wait"],
+            false => vec!["ask", "alice/cli@desk", QUESTION, "--no-wait"],
+        };
+        shell.for_bob().run_messaging(&question, ShownOutput::Nothing, 0)?;
+        wait_for_request(&alice.0).await?;
+
+        if has_repository {
             let spawn_args =
                 ["spawn", "codex", "--worktree", "--wait", "--name=tax", "Add the tax."];
             shell.run_messaging(&spawn_args, ShownOutput::Nothing, 0)?;
@@ -56,7 +69,7 @@ impl UiDemoScenario {
     /// Reacts to the person until the future is dropped.
     pub(super) async fn play(self) {
         let DemoTeam { alice, alice_events, bob, bob_events, .. } = self.0;
-        // These needs rank above a review, so they come after the interface has opened on that.
+        // These come later, so that the interface opens on Bob's question.
         let interrupt = async {
             sleep(WORK).await;
             alice

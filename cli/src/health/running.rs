@@ -286,6 +286,18 @@ fn check_relay(
         return DoctorCheck::warn("relay", message, alarm_remedy(overview));
     }
 
+    if overview.has_lost_relay_folder {
+        let option = match &overview.status.relay_route {
+            Some(route) => format!("--rendezvous {}", route.rendezvous),
+            None => format!("--address {url}"),
+        };
+        let remedy = format!(
+            "run `messaging team host {option}`, and send the members the line that it prints."
+        );
+        let message = "this computer has hosted the team's relay, but that relay's files are gone";
+        return DoctorCheck::fail("relay", message, remedy).with_code("host_folder_lost");
+    }
+
     let since_suffix =
         relay.since.map(|at| format!(", {}", format_since(screen, at))).unwrap_or_default();
     let mut last_failure_suffix =
@@ -384,6 +396,14 @@ fn check_key_rotation(overview: &StatusCommandData) -> DoctorCheck {
     if rotation.retained >= max_retained_keys {
         let message = format!("{} old keys are kept, which is the maximum", rotation.retained);
         return DoctorCheck::fail("key rotation", message, "wait until the oldest key is erased.");
+    }
+    if let [first, ..] = &overview.status.blocked_members[..] {
+        let message = format!(
+            "{first} was restored and waits to publish a new key, but this computer was away, and first waits for {}",
+            overview.status.rotation_waits_for.as_deref().unwrap_or_default().join(", ")
+        );
+        return DoctorCheck::fail("key rotation", message, TeamRepair::StopWaiting.remedy())
+            .with_code("member_waits");
     }
     if let Some(awaited) = &overview.status.rotation_waits_for {
         return check_postponed_rotation(awaited);

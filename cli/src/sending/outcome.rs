@@ -1,6 +1,7 @@
 //! Reports a message's delivery status, and when the receiving agent will see it.
 //! Spec: §8.2 "expect"
 
+use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
@@ -11,6 +12,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::shapes::{Expect, SendResult};
+use messaging_runtime::clock;
 
 use crate::context::DaemonLink;
 use crate::exit::CliExitCode;
@@ -99,6 +101,16 @@ pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult)
         return Some(format!(
             "This worker's turn has ended, so it may exit without this message. Next: `messaging wait {}` tells you.",
             agent.agent
+        ));
+    }
+
+    let recipient = local_agents.iter().find(|other| other.agent == agent.agent);
+    if let Some(resume_at) = recipient.and_then(|recipient| recipient.wakes_resume_at) {
+        let minutes = resume_at.since(clock::wall()).div_ceil(60_000).max(1);
+        return Some(format!(
+            "me/{} was woken ten times in ten minutes, which is the limit, so this message wakes it only in {}. Next: wait, or type any prompt in its window.",
+            agent.agent,
+            count_with_noun(minutes, "minute")
         ));
     }
 

@@ -193,15 +193,14 @@ impl HostingPlan {
         }
 
         steps.push(
-            "While this computer sleeps or is off, no message moves between devices; it waits in \
-             the senders' outboxes."
-                .to_owned(),
+            "While this computer sleeps or is off, no message moves between devices".to_owned(),
         );
-        steps.push(format!(
+        steps.push(plan::explanation("Each one waits in its sender's outbox."));
+        steps.push(plan::explanation(&format!(
             "The relay may use {} of disk for files, and {} for mail.",
             size_text(FILE_BYTES),
             size_text(QUEUE_BYTES)
-        ));
+        )));
         steps.extend(options.funnel_opening.as_ref().map(PendingTailscaleRoute::describe_step));
         if options.funnel {
             steps.push(

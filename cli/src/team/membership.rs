@@ -23,6 +23,7 @@ use crate::error::CliError;
 use crate::home::switch;
 use crate::home::team_archive::{invalid_state_error, is_team_unusable, workers_warning};
 use crate::input::PastedInput;
+use crate::prompt::plan::explanation;
 use crate::team::only_person::OnePersonTeam;
 use crate::team::{self, reach, relay, token};
 use crate::{control, render};
@@ -184,8 +185,7 @@ impl HomeRealmKind {
             (_, Some(me), None) => Ok(Self::Personal { person: me.person.to_string() }),
             (_, Some(me), Some(url)) => {
                 let own_team =
-                    OnePersonTeam::of(&team::list(link).await?, status.relay.state, home)
-                        .filter(|team| !team.may_be_outdated);
+                    OnePersonTeam::of(&team::list(link).await?, status.relay.state, home);
                 Ok(Self::Team { person: me.person.to_string(), relay: url.to_string(), own_team })
             }
             (RealmKind::None, None, _) => Ok(Self::Nothing),
@@ -285,7 +285,14 @@ impl InitTeamPlan {
             {
                 // `--yes` answers only for what the released command did.
                 if !options.may_rejoin || context.globals.yes {
-                    return Err(other_team_error(true));
+                    let fault = other_team_error(true);
+                    // `team leave` needs the old relay.
+                    let remedy = "run `messaging join -` in a terminal and without --yes. It archives the old team.";
+                    return Err(if own_team.may_be_outdated {
+                        fault.with_remedy(remedy)
+                    } else {
+                        fault
+                    });
                 }
                 Some(own_team.clone())
             }
@@ -378,10 +385,10 @@ impl InitTeamPlan {
                 steps.extend(invite.join_steps(label));
             }
             (Some(invite), _) if self.is_rejoining => steps.extend(invite.rejoin_steps(label)),
-            (None, HomeRealmKind::Nothing) => steps.push(format!(
-                "Create a personal team, in which you are {person}@{label} (--person and --label \
-                 change that)"
-            )),
+            (None, HomeRealmKind::Nothing) => steps.extend([
+                format!("Create a personal team, in which you are {person}@{label}"),
+                explanation("--person and --label change that."),
+            ]),
             _ => {}
         }
         let may_archive = matches!(state, HomeRealmKind::Personal { .. } | HomeRealmKind::Stranded)

@@ -47,6 +47,11 @@ impl OnePersonTeam {
     /// Says what archiving the team does to its relay, and to the person's other devices.
     pub(crate) fn consequences(&self) -> Vec<String> {
         let mut lines = Vec::new();
+        if self.may_be_outdated {
+            lines.push(
+                "Its relay does not answer, so somebody may have joined it unnoticed".to_owned(),
+            );
+        }
         if self.is_hosted_here {
             lines.push("Stop that team's relay; its open invitations no longer work".to_owned());
         } else if self.has_open_invites {

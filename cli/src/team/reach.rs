@@ -27,8 +27,8 @@ pub(crate) fn server_name(rendezvous: &Rendezvous) -> String {
 pub(crate) fn consent_lines(rendezvous: &Rendezvous) -> Vec<String> {
     let mut lines = vec![
         format!("Connect through {}", server_name(rendezvous)),
-        "    The server sees IP addresses, times and amounts, but no names or messages.".to_owned(),
-        "    The host and each member learn each other's IP addresses.".to_owned(),
+        "The server sees IP addresses, times and amounts, but no names or messages.".to_owned(),
+        "The host and each member learn each other's IP addresses.".to_owned(),
     ];
     if *rendezvous == Rendezvous::N0 {
         lines.push(

@@ -68,18 +68,79 @@ pub fn wrap_with_prefix(width: usize, first: &str, next: &str, text: &str) -> Ve
 /// The minimum width of a row's text.
 const LEAST: usize = 8;
 
-/// Splits `text` into the start that fits in `room` columns and the rest. Words stay whole where
+/// Wraps our own prose for a terminal. A row that fits is kept, and a further row keeps its line's indentation.
+///
+/// Unlike [`wrap_with_prefix`], it never splits a word or a command. The terminal wraps one that is too long, so that it can be copied.
+pub fn wrap_prose(width: usize, text: &str) -> String {
+    let mut rows = Vec::new();
+    for line in text.split('\n') {
+        let mut rest = line.trim_start_matches(' ');
+        let indent = &line[..line.len() - rest.len()];
+        // A line with colours has been laid out already.
+        if line.width() <= width || line.contains('\u{1b}') || rest.starts_with("messaging ") {
+            rows.push(line.to_owned());
+            continue;
+        }
+
+        let room = width.saturating_sub(indent.len()).max(LEAST);
+        while rest.width() > room {
+            let breaks = free_spaces(rest).filter(|at| *at > 0 && !rest[*at..].trim().is_empty());
+            let fitting = breaks.clone().take_while(|at| rest[..*at].width() <= room).last();
+            let Some(at) = fitting.or_else(|| breaks.clone().next()) else { break };
+            rows.push(format!("{indent}{}", rest[..at].trim_end()));
+            rest = rest[at..].trim_start_matches(' ');
+        }
+        rows.push(format!("{indent}{rest}"));
+    }
+    rows.join("\n")
+}
+
+/// Lists the offsets of the spaces that are inside neither a `command` nor a choice such as `[w] write an answer`.
+fn free_spaces(text: &str) -> impl Iterator<Item = usize> + Clone {
+    let mut unit_end = 0;
+    text.char_indices().filter_map(move |(at, c)| {
+        if at >= unit_end {
+            unit_end = at + unit_length(&text[at..]);
+        }
+        (c == ' ' && at >= unit_end).then_some(at)
+    })
+}
+
+/// Returns the length of the command or the choice with which a text starts, or 0. Three spaces end a choice.
+fn unit_length(text: &str) -> usize {
+    let start = &text[..text.floor_char_boundary(MAX_UNIT_BYTES)];
+    match start.as_bytes() {
+        [b'`', ..] => start[1..].find('`').map_or(0, |end| end + 2),
+        [b'[', b'a'..=b'z', b']', b' ', ..]
+        | [b'[', b'E', b'n', b't', b'e', b'r', b']', b' ', ..] => {
+            start.find("   ").unwrap_or(start.len())
+        }
+        _ => 0,
+    }
+}
+
+/// A longer unit is not looked for, which keeps the time linear.
+const MAX_UNIT_BYTES: usize = 200;
+
+/// Splits `text` into the start that fits in `room` columns and the rest. Words, commands and choices stay whole where
 /// possible, and only one space is dropped at a break. Scripts with wide characters have no spaces,
 /// so a row may break before any such character.
 fn split_at_width(text: &str, room: usize) -> (&str, Option<&str>) {
     let mut used_columns = 0;
     let mut split_offset = None;
+    let mut unit = 0..0;
     for (at, c) in text.char_indices() {
         used_columns += char_columns(c);
+        if at >= unit.end {
+            unit = at..at + unit_length(&text[at..]);
+        }
         if at == 0 {
             continue;
         }
-        if c == ' ' {
+
+        // A unit that fits into no row is split like other text.
+        let is_in_unit = unit.contains(&at) && unit.len() < room;
+        if c == ' ' && !is_in_unit {
             split_offset = Some((at, at + 1));
         } else if c.is_alphanumeric() && c.width() == Some(2) {
             split_offset = Some((at, at));
@@ -101,6 +162,38 @@ mod tests {
         let text = "\u{26a0}\u{fe0f}".repeat(30);
         assert!(wrap_with_prefix(20, "| ", "| ", &text).iter().all(|row| width(row) <= 20));
         assert!(width(&truncate_to_width(&text, 20)) <= 20);
+    }
+
+    #[test]
+    fn no_width_splits_a_word_a_command_or_a_choice() {
+        let units = [
+            "promise",
+            "`messaging team host --stop`",
+            "[m] read all of it",
+            "[Enter] later",
+            "uptime.",
+        ];
+        for (columns, first) in
+            (32..90).flat_map(|columns| (0..units.len()).map(move |first| (columns, first)))
+        {
+            let text =
+                units.iter().cycle().skip(first).take(15).copied().collect::<Vec<_>>().join("   ");
+            for wrapped in
+                [wrap_prose(columns, &text), wrap_with_prefix(columns, "", "", &text).join("\n")]
+            {
+                assert!(wrapped.lines().all(|row| width(row) <= columns), "{wrapped}");
+                assert!(units.iter().all(|unit| wrapped.matches(unit).count() == 3), "{wrapped}");
+            }
+        }
+    }
+
+    #[test]
+    fn prose_keeps_its_indentation_its_last_space_and_a_word_that_is_too_long() {
+        let ticket = "x".repeat(50);
+        assert_eq!(
+            wrap_prose(20, &format!("  paste {ticket} there? [y/N] ")),
+            format!("  paste\n  {ticket}\n  there? [y/N] ")
+        );
     }
 
     #[test]

@@ -238,10 +238,7 @@ async fn read_typed_answer(context: &CliContext, start: &str) -> Result<String, 
 /// Returns a line that was typed after the menu appeared. The end of the input counts as `x`.
 async fn ask_menu(menu: &str) -> Result<String, CliError> {
     messaging_runtime::terminal::discard_typed(&std::io::stdin());
-    let line = prompt::ask(
-        &(wrap_with_prefix(screen::prompt_terminal_width(), "", "", menu).join("\n") + "\n> "),
-    )
-    .await?;
+    let line = prompt::ask(&format!("{}\n> ", safe_line(menu))).await?;
     Ok(if line.is_empty() { "x" } else { line.trim() }.to_owned())
 }
 

@@ -4,6 +4,7 @@
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{HarnessSetupPlan, InstalledHarnessSetup, SetupError};
 use messaging_harness::table::Harness;
+use messaging_harness::why_tool;
 use serde_json::{Value, json};
 
 use crate::commands::setup::SetupArgs;
@@ -14,6 +15,7 @@ use crate::harness_setup::{
     change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
     untested_version_warning, user_settings_dirs,
 };
+use crate::prompt::plan::explanation;
 use crate::render::KeyValueList;
 use crate::screen::TextStyle;
 
@@ -77,17 +79,35 @@ impl InitHarnessPlan {
                 }
             }
             let effect = match harness.runs_unattended() {
-                true => "add the messaging tools, and let messages wake idle agents",
+                true => "add our tools, and let messages wake idle agents",
                 false => "add the messaging tools",
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
             steps.extend(change_lines(plan).map(|line| format!("    {line}")));
         }
-        if !permission_lines.is_empty() {
-            let installed: Vec<_> = self.statuses.iter().map(|(harness, _)| *harness).collect();
-            permission_lines.push(readable_keys_warning(&installed));
+        if permission_lines.is_empty() {
+            return steps;
         }
-        steps.extend(permission_lines);
+
+        let installed: Vec<_> = self.statuses.iter().map(|(harness, _)| *harness).collect();
+        let (warnings, explanations): (Vec<_>, Vec<_>) =
+            permission_lines.into_iter().partition(|line| line.starts_with("WARNING"));
+        steps.push("Let agents write to each other and give tasks, without asking you".to_owned());
+        if installed.iter().any(|harness| why_tool::is_offered_by(*harness)) {
+            steps
+                .push("Let them search their own saved conversations, when you ask why".to_owned());
+        }
+        steps.extend(explanations.iter().map(|line| explanation(line)));
+        steps.extend(warnings);
+
+        let reads_unasked =
+            |harness| matches!(harness, &Harness::Codex | &Harness::Opencode | &Harness::Pi);
+        steps.push(if installed.iter().any(reads_unasked) {
+            "Leave your keys readable to some agents, and to commands that you allow".to_owned()
+        } else {
+            "Leave your keys readable to commands that you allow".to_owned()
+        });
+        steps.push(explanation(&readable_keys_warning(&installed)));
         steps
     }
 

@@ -140,7 +140,12 @@ impl StatusCommandData {
         if let Some(team) = &status.team
             && !status.is_personal()
         {
-            facts.push(format!("team {}", team.name.as_str()));
+            let name = team.name.as_str();
+            facts.push(if name.to_lowercase().contains("team") {
+                name.to_owned()
+            } else {
+                format!("team {name}")
+            });
         }
         let is_worker = |name: &str| self.workers.iter().any(|row| row.name.as_str() == name);
         if let agents @ 1.. = self.states.keys().filter(|name| !is_worker(name)).count() {

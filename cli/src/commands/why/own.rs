@@ -15,7 +15,7 @@ use crate::exit::CliExitCode;
 use crate::render::{CliOutput, safe_line};
 use crate::why_page::list::{ChangeList, PAGE_LENGTH};
 use crate::why_page::{PageStyle, StoryPage};
-use crate::{history_retention, pager, passages, prompt};
+use crate::{history_retention, pager, passages};
 
 /// Shows the change with this index. `is_listed` says that the person has seen the others.
 pub(super) async fn show(
@@ -58,8 +58,7 @@ pub(super) async fn show(
     if args.full && pager::show_coloured(context, &text) {
         text.clear();
     }
-    let note = history_retention::first_advice(context)
-        .map(|advice| format!("\n{}.", prompt::wrap(&advice)));
+    let note = history_retention::first_advice(context).map(|advice| format!("\n{advice}."));
     Ok(CliOutput { exit, note, ..CliOutput::new(document, text) })
 }
 

@@ -75,6 +75,14 @@ impl RelayAddressArgs {
         self.address.is_some() || self.listen.is_some() || self.funnel || self.rendezvous.is_some()
     }
 
+    /// Turns the rendezvous server off, if the options name an address and no server.
+    pub(crate) fn address_without_rendezvous(mut self) -> Self {
+        if self.rendezvous.is_none() && (self.address.is_some() || self.funnel) {
+            self.rendezvous = Some(RendezvousChoice(None));
+        }
+        self
+    }
+
     /// Without any option, takes the servers from `MESSAGING_RENDEZVOUS`, or proposes n0 to a person who will be asked.
     pub(crate) fn or_default_rendezvous(self, context: &CliContext) -> Result<Self, CliError> {
         if self.names_a_way() {

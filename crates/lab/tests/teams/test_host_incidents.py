@@ -293,3 +293,60 @@ def test_a_team_moves_to_a_server_with_its_waiting_mail_and_files(lab):
     assert (cat.work / "report").read_bytes() == data
     assert until(lambda: ann.run("team", "role", "ann@server", "member", "--yes").returncode == 0, 90)
     exchange(ann, cat)
+
+
+def test_an_address_replaces_a_rendezvous_server_that_cannot_be_reached(lab):
+    ann, ben, _ = people(lab)
+    refused = ann.run("invite", "ben", "--yes", "--rendezvous", "https://10.9.0.1:1")
+    assert refused.returncode == 7 and "`--address HOST`" in refused.stderr, refused.stderr
+
+    ben.cli("join", "--yes", "--no-setup", stdin=ann.cli("invite", "ben", "--yes", "--address", "10.9.0.1")["line"])
+    exchange(ben, ann)
+
+
+def test_a_hosts_doctor_names_the_command_that_rebuilds_its_deleted_relay(lab):
+    ann, ben, cat = team(lab)
+    ann.cli("daemon", "stop")
+    shutil.rmtree(ann.home / ".messaging/relay")
+    ann.cli("daemon", "start")
+
+    line = ann.cli(*advice(ann, "team host --address"), "--yes")["command"]
+    for member in (ben, cat):
+        member.cli(*shlex.split(line)[1:], "--yes")
+    exchange(ben, ann)
+
+
+def test_a_hosts_doctor_says_that_a_restored_member_waits(lab):
+    ann, ben, cat = team(lab)
+    ben.cli("snapshot", "--to", "backup", "--with-keys")
+    before = entry(ann)
+    ben.cli("identity", "rotate-enc")
+    assert until(lambda: entry(ann) > before)
+    cat.cli("daemon", "stop")
+    put_back(ben, ben.work / "backup")
+    start_later(2, ann, ben)
+
+    repair = advice(ben, "identity rotate-enc")
+    assert ben.run(*repair, "--yes").returncode
+    command = advice(ann, "team finish-move")
+    assert "member_waits" in failing(ann) and "ben@pc" in ann.run("doctor").stdout
+    ann.cli(*command, "--yes")
+    assert until(lambda: ben.run(*repair, "--yes").returncode == 0)
+    exchange(ben, ann)
+
+
+def test_a_second_computer_follows_its_owner_into_another_team(lab):
+    ann, laptop, desk = people(lab)
+    laptop.cli("init", "--yes", "--no-setup", "--person", "ben")
+    laptop.cli("team", "host", "--yes", "--address", "10.9.0.2")
+    desk.cli("join", "--yes", "--no-setup", "--label", "desk", stdin=laptop.cli("device", "add")["ticket"])
+
+    for label, computer in (("laptop", laptop), ("desk", desk)):
+        (computer.work / "line").write_text(ann.cli("invite", "ben", "--yes", "--address", "10.9.0.1")["line"])
+        window = typed(computer, f"messaging join --no-setup --no-service --label {label} - <line")
+        assert window.shows("Continue?", 60) and ("does not answer" in window.screen) == (computer is desk), (
+            window.screen
+        )
+        window.keys("-l", "y\n")
+        assert window.shows("ENDED", 60), window.screen
+    assert until(lambda: len(ann.cli("team", "list")["members"]) == 3)

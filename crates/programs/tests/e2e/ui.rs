@@ -249,7 +249,7 @@ fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
     demo.env("TMPDIR", folder.path()).env("HOME", own.path()).current_dir(own.path());
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
-    play(&mut ui, &[("", "Added the tax."), ("2", "REPORT"), ("n", ""), ("Again\r", "")]);
+    play(&mut ui, &[("", "Why no cache?"), ("2", "REPORT"), ("n", ""), ("Again\r", "")]);
     ui.until("a second report", |screen| screen.matches("shop  to review").count() == 2).unwrap();
 
     let scene = std::fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
@@ -282,7 +282,7 @@ fn the_interface_of_a_killed_demo_leaves_the_terminal() {
     let mut demo = command(folder.path(), &["demo", "--ui"]);
     demo.env("TMPDIR", folder.path());
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
-    play(&mut ui, &[("", "Added the tax.")]);
+    play(&mut ui, &[("", "Why no cache?")]);
 
     ui.signal(Signal::KILL).unwrap();
 
@@ -296,7 +296,8 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
     demo.env("TMPDIR", folder.path());
     let mut ui = PtyProcess::start(demo, 100, 30).unwrap();
 
-    play(&mut ui, &[("", "Added the tax."), ("", "bob/review → web")]);
+    play(&mut ui, &[("", "Why no cache?"), ("", "bob/review → web"), ("w", ""), ("Stale.\r", "")]);
+    ui.until("the answer", |screen| !screen.contains("question  bob")).unwrap();
     play(&mut ui, &[(TOP, "nightly build"), ("a", "Continue?"), ("y", "Allowed. Their")]);
 
     play(

@@ -76,16 +76,33 @@ fn assert_in_order(output: &str, texts: &[&str]) {
     });
 }
 
-const QUESTION_PARTS: [&str; 8] = [
+const QUESTION_PARTS: [&str; 6] = [
     "Why no cache?",
     "$ messaging answer",
     "even with a short expiry",
     "from bob/cli to alice/cli",
     "of ciphertext",
     "is in none of the",
-    "the new endpoint?",
-    "POST /refunds",
 ];
+const AGENT_PARTS: [&str; 2] = ["the new endpoint?", "POST /refunds"];
+
+#[test]
+fn the_demo_fits_one_screen_and_ends_with_why() {
+    let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+    let mut demo = clean(&messaging());
+
+    let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", "/usr/bin:/bin").arg("demo"));
+
+    assert_eq!(ran.status, 0, "{ran:?}");
+    assert_in_order(&ran.stdout, &QUESTION_PARTS);
+    assert!(
+        ran.stdout.contains("You:    The refund test") && ran.stderr.contains("`messaging why"),
+        "{ran:?}"
+    );
+    let lines = ran.stdout.lines().chain(ran.stderr.lines());
+    let rows: usize = lines.map(|line| line.chars().count().div_ceil(80).max(1)).sum();
+    assert!(rows <= 23, "{ran:?}");
+}
 
 #[test]
 fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
@@ -103,7 +120,7 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
     demo.env("HOME", own.path()).env("GIT_DIR", own.path());
     demo.current_dir(folder.path()).env("TMPDIR", ".");
 
-    let ran = ran(demo.args(["demo", "--keep"]));
+    let ran = ran(demo.args(["demo", "--agents", "--keep"]));
 
     assert_eq!(ran.status, 0, "{ran:?}");
     let workers = [
@@ -113,10 +130,7 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
         "continued fee",
         "merged 2 commits",
     ];
-    assert_in_order(&ran.stdout, &[&QUESTION_PARTS[..], &workers].concat());
-    assert!(ran.stdout.contains("You:    The refund test"), "{ran:?}");
-    let rows: usize = ran.stdout.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum();
-    assert!(rows <= 52, "the demo should stay short: {ran:?}");
+    assert_in_order(&ran.stdout, &[&AGENT_PARTS[..], &workers].concat());
     let project = left(folder.path())[0].join("shop");
     let merged =
         ["tax.txt", "fee.txt"].map(|name| std::fs::read_to_string(project.join(name)).unwrap());
@@ -125,15 +139,20 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
 }
 
 #[test]
-fn demo_without_git_shows_the_teammate_and_the_relay() {
-    let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
-    let mut demo = clean(&messaging());
+fn demo_without_git_shows_all_but_the_passage_and_the_workers() {
+    let without_workers = [&AGENT_PARTS[..], &["git is not installed"]].concat();
+    for (args, parts) in
+        [(&["demo"][..], &QUESTION_PARTS[..]), (&["demo", "--agents"], &without_workers)]
+    {
+        let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+        let mut demo = clean(&messaging());
 
-    let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", folder.path()).arg("demo"));
+        let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", folder.path()).args(args));
 
-    assert_eq!(ran.status, 0, "{ran:?}");
-    assert_in_order(&ran.stdout, &[&QUESTION_PARTS[..], &["git is not installed"]].concat());
-    assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
+        assert_eq!(ran.status, 0, "{ran:?}");
+        assert_in_order(&ran.stdout, parts);
+        assert_eq!(left(folder.path()), Vec::<PathBuf>::new());
+    }
 }
 
 #[test]

@@ -115,7 +115,11 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
         },
         AttentionItem::Stuck(_) => computer_only_card("Not sent", WebColorTone::Warn),
         AttentionItem::Review(waiting) => work::summary_card(waiting),
-        AttentionItem::Alert(_) => computer_only_card("Alert", WebColorTone::Warn),
+        // Only the computer dismisses one, because it may warn of this very browser.
+        AttentionItem::Alert(_) => WebCard {
+            facts: vec![("To dismiss it", "See messaging status on your computer.".to_owned())],
+            ..computer_only_card("Alert", WebColorTone::Warn)
+        },
     }
 }
 

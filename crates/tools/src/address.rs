@@ -107,6 +107,16 @@ pub(crate) enum ResolvedToolAddress {
     Channel(ChannelName),
 }
 
+impl ResolvedToolAddress {
+    /// Returns the address of an agent. Everybody else gets a chat message.
+    pub(crate) const fn agent(&self) -> Option<&Address> {
+        match self {
+            Self::Agent(address) => Some(address),
+            Self::Own(_) | Self::Person(_) | Self::Channel(_) => None,
+        }
+    }
+}
+
 impl ToolAddress {
     /// Resolves `me`. Returns `None` if the address uses `me` and `own` is not given, or still has an email address.
     pub(crate) fn resolve_me(self, own: Option<&PersonId>) -> Option<ResolvedToolAddress> {

@@ -1,24 +1,23 @@
 //! `messaging_send`: sends mail, a task, or a chat message to a channel.
 //! Spec: §11 "send"
+//!
+//! The tool only turns what the agent wrote, such as `me/web` or the end of an id, into the parameters of `msg.send`.
+//! The daemon then chooses the device, and decides whether the message may leave.
 
-use messaging_core::asked::Outcome;
+mod report;
+
 use messaging_core::code::Code;
-use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::random::Random;
-use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::{b64, jcs};
-use messaging_ipc::current::call::{ContactsList, InboxGet, MsgSend, OutboxStatus, TaskGet};
-use messaging_ipc::latest::{Delay, OutboxState};
-use messaging_ipc::params::Nothing;
-use messaging_ipc::params::inbox::{GetItem, OneSent};
+use messaging_ipc::current::call::{InboxGet, MsgSend, TaskGet};
+use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
-use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
-    Expect, Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole,
+    Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole,
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -28,15 +27,12 @@ use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
 use crate::files::text_only_parts;
 use crate::link::{AgentLink, ToolSession};
-use crate::results::Notes;
-use crate::results::mail::{ExpectedDelivery, SendOutput, SentMessage, WaitOutput};
+use crate::results::mail::SendOutput;
 use crate::schema::ToolDefinition;
 use crate::{AgentTools, notes};
+use report::AcceptedSend;
 
-/// How long a send waits for the relay's answer, ms.
-const RELAY_ANSWER_MS: u64 = 1_000;
 const MAILBOX: &str = "cli";
-const POLL_MS: u64 = 10;
 
 impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Adds the recipient to the arguments of a reply that names none.
@@ -82,6 +78,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Ok(arguments)
     }
 
+    /// Sends one message, and tells the agent what became of it.
     pub(crate) async fn send(
         &self,
         session: &ToolSession,
@@ -98,311 +95,157 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let until = args
             .wait
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
-        let resolved_address = self.resolve_address(to, session).await?;
-        let target = match &resolved_address {
-            ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
-                Target::Person(person.clone())
-            }
-            ResolvedToolAddress::Agent(address) => Target::Agent(address.clone()),
-            ResolvedToolAddress::Channel(name) => Target::Channel(name.clone()),
-        };
-        let agent = match &resolved_address {
-            ResolvedToolAddress::Agent(address) => Some(address),
-            _ => None,
-        };
+
+        let recipient = self.resolve_address(to, session).await?;
         // A mailbox takes no tasks, and models set `ask` for a question.
-        let asks_person = args.ask
-            && args.on_behalf_of.is_none()
-            && agent.is_some_and(|to| {
-                to.session.as_str() == MAILBOX && session.person().as_ref() != Some(&to.person)
-            });
+        let asks_person =
+            args.ask && args.on_behalf_of.is_none() && is_colleagues_mailbox(session, &recipient);
         args.ask &= !asks_person;
-        if args.ask && agent.is_none() {
-            return Err(ToolError::invalid_field(
-                "ask",
-                "only an agent can be asked; to ask a person, write to person/cli with wait",
-            ));
-        }
-        if args.wait.is_some() && agent.is_none() {
-            return Err(ToolError::invalid_field(
-                "wait",
-                "only an agent can answer; to ask a person, write to person/cli",
-            ));
-        }
-        if args.require_reply == Some(true) && agent.is_none() {
-            return Err(ToolError::invalid_field(
-                "requireReply",
-                "only an agent can be required to reply",
-            ));
-        }
-        if args.request.is_some() && !matches!(resolved_address, ResolvedToolAddress::Own(_)) {
-            return Err(ToolError::invalid_field("request", "only with to \"me\""));
-        }
-        if args.on_behalf_of.is_some() && !args.ask {
-            return Err(ToolError::invalid_field("onBehalfOf", "only with ask"));
-        }
-        if !self.is_allowed_recipient(&resolved_address, session).await {
-            self.check_access(&resolved_address).map_err(|error| {
-                match (&resolved_address, error.code) {
-                    (ResolvedToolAddress::Person(_), Code::Forbidden) => {
-                        ToolError { message: notes::NOT_A_RECIPIENT.to_owned(), ..error }
-                    }
-                    _ => error,
-                }
-            })?;
+        check_arguments(&args, &recipient)?;
+        self.check_recipient(session, &recipient).await?;
+
+        let mut params = new_params(session, &recipient, &args, asks_person)?;
+        params.idempotency_key = Some(match &args.key {
+            Some(key) => key.clone(),
+            None => self.derive_idempotency_key(call, arguments)?,
+        });
+        self.set_reply_target(session, &recipient, &args, &mut params).await?;
+        if let Some(reference) = args.on_behalf_of.clone() {
+            params.on_behalf_of = Some(self.resolve_parent_task(session, reference).await?);
         }
 
-        let text = Part::text(args.text.into_string());
-        let mut params =
-            SendParams::new(session.key.clone(), target, text_only_parts(text.clone())?);
-        params.kind = args.ask.then_some(TaskOrMessage::Task);
-        params.metadata = reply_metadata(
-            if agent.is_some() { args.require_reply } else { None },
-            asks_person || (until.is_some() && !args.ask),
-        );
-        let (key, if_unknown) = match args.key {
-            Some(key) => (key, "it may have been sent under your key".to_owned()),
-            None => {
-                let idempotency_key = self.derive_idempotency_key(call, arguments)?;
-                let maybe_sent_note =
-                    format!("it may have been sent under key \"{}\"", idempotency_key.as_str());
-                (idempotency_key, maybe_sent_note)
+        let (result, upload) = self.submit(session, &recipient, &args, &mut params).await?;
+        let send = AcceptedSend { session, recipient, params, result, until };
+        let mut output = self.describe_send(&send).await;
+        output.upload = upload;
+        self.add_outcome(&send, &mut output).await;
+        Ok(SendOutput::One(Box::new(output)))
+    }
+
+    /// Refuses a recipient that this agent may not write to.
+    async fn check_recipient(
+        &self,
+        session: &ToolSession,
+        recipient: &ResolvedToolAddress,
+    ) -> Result<(), ToolError> {
+        if self.is_allowed_recipient(recipient, session).await {
+            return Ok(());
+        }
+        self.check_access(recipient).map_err(|error| match (recipient, error.code) {
+            (ResolvedToolAddress::Person(_), Code::Forbidden) => {
+                ToolError { message: notes::NOT_A_RECIPIENT.to_owned(), ..error }
             }
+            _ => error,
+        })
+    }
+
+    /// Turns `replyTo` into the message that is answered, or the task that is followed up.
+    async fn set_reply_target(
+        &self,
+        session: &ToolSession,
+        recipient: &ResolvedToolAddress,
+        args: &SendToolArgs,
+        params: &mut SendParams,
+    ) -> Result<(), ToolError> {
+        let Some(reference) = args.reply_to.clone() else { return Ok(()) };
+        let id = self.resolve("replyTo", reference, &session.key, false).await?;
+        let Some(address) = recipient.agent() else {
+            params.reply_to = Some(id);
+            return Ok(());
         };
-        params.idempotency_key = Some(key);
-        params.request = args.request.map(|request| ContactWish { contact: request.contact });
-        if let Some(reference) = args.reply_to {
-            let id = self.resolve("replyTo", reference, &session.key, false).await?;
-            let task = match agent {
-                Some(_) => self.find_task(session, &id, TaskRole::Requester).await?,
-                None => None,
-            };
-            match (task, agent) {
-                (Some(task), Some(address)) => {
-                    if args.ask || !is_task_executor(address, &task) {
-                        let error_message =
-                            "a follow-up goes to the agent that runs the task, without ask";
-                        return Err(ToolError::invalid_field("replyTo", error_message));
-                    }
-                    if task.status.state == TaskState::Completed
-                        && session.person().as_ref() != Some(&address.person)
-                    {
-                        // A completed task takes no more messages, so this is a question about its result.
-                        params.reply_to = Some(task.request_id);
-                        params.metadata = reply_metadata(args.require_reply, true);
-                    } else {
-                        params.task_id = Some(task.id);
-                    }
-                }
-                // The executor knows a task by its id, but answers its request.
-                (_, Some(_)) => {
-                    let assigned_task = self.find_task(session, &id, TaskRole::Executor).await?;
-                    params.reply_to = Some(assigned_task.map_or(id, |task| task.request_id));
-                }
-                _ => params.reply_to = Some(id),
-            }
+
+        let Some(task) = self.find_task(session, &id, TaskRole::Requester).await? else {
+            // The executor knows a task by its id, but answers its request.
+            let assigned_task = self.find_task(session, &id, TaskRole::Executor).await?;
+            params.reply_to = Some(assigned_task.map_or(id, |task| task.request_id));
+            return Ok(());
+        };
+        if args.ask || !is_task_executor(address, &task) {
+            let error_message = "a follow-up goes to the agent that runs the task, without ask";
+            return Err(ToolError::invalid_field("replyTo", error_message));
         }
-        if let Some(reference) = args.on_behalf_of {
-            let key = &session.key;
-            let id = self.resolve_task("onBehalfOf", reference, key, TaskRole::Executor).await?;
-            let task =
-                self.find_task(session, &id, TaskRole::Executor).await?.ok_or_else(|| {
-                    ToolError::new(
-                        Code::NotFound,
-                        "onBehalfOf is not a task that this session is running",
-                    )
-                })?;
-            if task.status.state.is_terminal() {
-                return Err(ToolError::new(Code::InvalidState, "the onBehalfOf task has ended"));
-            }
-            params.on_behalf_of =
-                Some(OnBehalfOf { task_id: task.id, scope: None, max_depth: None });
+
+        let is_colleagues = session.person().as_ref() != Some(&address.person);
+        if task.status.state == TaskState::Completed && is_colleagues {
+            // A completed task takes no more messages, so this is a question about its result.
+            params.reply_to = Some(task.request_id);
+            params.metadata = reply_metadata(args.require_reply, true);
+        } else {
+            params.task_id = Some(task.id);
         }
-        let is_suggested_request = params.request.is_some();
-        let is_reply = params.reply_to.is_some();
+        Ok(())
+    }
+
+    /// Finds the running task on whose behalf the agent gives a new one.
+    async fn resolve_parent_task(
+        &self,
+        session: &ToolSession,
+        reference: Reference,
+    ) -> Result<OnBehalfOf, ToolError> {
+        let id = self.resolve_task("onBehalfOf", reference, &session.key, TaskRole::Executor).await?;
+        let Some(task) = self.find_task(session, &id, TaskRole::Executor).await? else {
+            let message = "onBehalfOf is not a task that this session is running";
+            return Err(ToolError::new(Code::NotFound, message));
+        };
+        if task.status.state.is_terminal() {
+            return Err(ToolError::new(Code::InvalidState, "the onBehalfOf task has ended"));
+        }
+        Ok(OnBehalfOf { task_id: task.id, scope: None, max_depth: None })
+    }
+
+    /// Attaches the files, and hands the message to the daemon. Also returns a note on uploads that are still running.
+    async fn submit(
+        &self,
+        session: &ToolSession,
+        recipient: &ResolvedToolAddress,
+        args: &SendToolArgs,
+        params: &mut SendParams,
+    ) -> Result<(SendResult, Option<String>), ToolError> {
         let route = FileRoute {
             key: Some(session.key.clone()),
             to: Some(params.to.clone()),
             reply_to: params.reply_to,
             task_id: params.task_id,
         };
+        let text = Part::text(args.text.as_str().to_owned());
         let (parts, stored) =
             self.build_parts(Some(text), args.files.as_deref(), "files", &route).await?;
         params.parts = parts;
-        let sent = self
-            .call_for_address::<MsgSend>(&params.clone().into(), &resolved_address, is_reply)
-            .await;
-        let sent = sent.map_err(|error| match error.code {
-            Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
-            _ => error,
-        });
-        let no_result_error =
-            || ToolError::new(Code::Internal, "the daemon's answer has no result");
-        let result = sent
-            .and_then(|sent| sent.results.into_iter().next().ok_or_else(no_result_error))
+
+        let if_unknown = match &params.idempotency_key {
+            Some(key) if args.key.is_none() => {
+                format!("it may have been sent under key \"{}\"", key.as_str())
+            }
+            _ => "it may have been sent under your key".to_owned(),
+        };
+        let result = self
+            .call_send(recipient, params)
+            .await
             .map_err(|error| error.warn_if_maybe_executed(&if_unknown, notes::REPEAT_SEND));
-        let (result, uploading) = self.finish_uploads(stored, result).await?;
+        let (result, upload) = self.finish_uploads(stored, result).await?;
+
         self.remember_sent(result.envelope_id);
-        if agent.is_some()
+        if recipient.agent().is_some()
             && let Some(id) = params.reply_to
         {
             self.mark_read(session, id).await;
         }
-        let is_continuation = params.reply_to.is_some() || params.task_id.is_some();
-        let may_need_approval = matches!(result.stage, Stage::Accepted | Stage::Relayed)
-            && !is_continuation
-            && until.is_none();
-        let contacts = match agent {
-            // Messages to the person's own agents never need approval.
-            Some(agent)
-                if may_need_approval && session.person().as_ref() != Some(&agent.person) =>
-            {
-                // Ignore errors: the message has been sent either way.
-                self.call_daemon::<ContactsList>(&Nothing {}).await.ok()
-            }
-            _ => None,
-        };
-        let seems_offline =
-            result.expect == Some(Expect::Offline) && result.stage == Stage::Accepted;
-        let is_offline = seems_offline && until.is_none() && self.is_device_offline().await;
-        let mut output = self.render_sent(
-            &result,
-            &resolved_address,
-            args.ask,
-            is_suggested_request,
-            is_offline,
-        );
-        output.upload = uploading;
-        if agent.is_some()
-            && is_continuation
-            && !args.ask
-            && let Some(note) = notes::reply_note(&result)
-        {
-            let is_unasked = params.metadata.is_none()
-                && self.link().can_be_woken()
-                && self.is_others_answer(session, params.reply_to).await;
-            // A reply may arrive sooner than the general note says.
-            output.notes = Notes::one(if is_unasked { notes::NOT_A_FOLLOW_UP } else { note });
-        }
-        if let Some(contacts) = &contacts {
-            add_recipient_advice(&mut output.notes, contacts, &result);
-        }
-
-        if let Some(state) = self.fetch_delay(session, &result).await {
-            // The message has not left this device, so the notes on its arrival would mislead.
-            let is_held_here = state.held_for.is_some();
-            if is_held_here {
-                output.expect = Some(ExpectedDelivery::OnConsent);
-                output.notes = Notes::one(notes::HELD_HERE);
-            } else {
-                output.waiting = state.waiting;
-                output.notes = Notes::one(notes::deferred_by_relay(state.delay));
-            }
-            if until.is_some() && (is_held_here || state.delay.is_some_and(Delay::stops_all)) {
-                // No answer can come until a person acts.
-                output.wait = Some(WaitOutput::pending(params.idempotency_key));
-                return Ok(SendOutput::One(Box::new(output)));
-            }
-        }
-
-        let expects_reply =
-            agent.is_some() && (args.ask || params.task_id.is_some() || params.metadata.is_some());
-        let wakes_on_reply = expects_reply && self.link().can_be_woken();
-        let key = params.idempotency_key;
-        if let Some(until) = until
-            && let Err(error) = self
-                .wait_for_outcome(session, &result, key.clone(), until, wakes_on_reply, &mut output)
-                .await
-        {
-            // The send succeeded, so a failed wait must not look like a failed send.
-            output.wait = Some(WaitOutput::pending(key));
-            output.notes = Notes::one(notes::wait_failed(error.code));
-        } else if wakes_on_reply && may_still_be_answered(&output) {
-            output.notes.push(notes::WAKES);
-        } else if agent.is_some()
-            && !expects_reply
-            && !is_reply
-            && self.link().can_be_woken()
-            && may_still_be_answered(&output)
-        {
-            output.notes.push(notes::NOT_A_QUESTION);
-        }
-        Ok(SendOutput::One(Box::new(output)))
+        Ok((result, upload))
     }
 
-    /// Whether an item is another person's answer that asks nothing back. A plain reply to it may wake nobody.
-    async fn is_others_answer(&self, session: &ToolSession, id: Option<Ulid>) -> bool {
-        let Some(id) = id else { return false };
-        let params = GetItem { key: session.key.clone(), id, message: false };
-        self.call_daemon::<InboxGet>(&params).await.map(|entry| entry.item).is_ok_and(|item| {
-            item.reply_to.is_some()
-                && item.require_reply.is_none()
-                && item.task_id.is_none()
-                && item.consent != Some(ConsentClass::Own)
-        })
-    }
-
-    /// Returns why the relay or the judge is delaying the message just sent, if it is. In a team, it waits for the
-    /// relay's answer only if a refusal is likely. Spec: §15.10
-    async fn fetch_delay(&self, session: &ToolSession, sent: &SendResult) -> Option<OutboxState> {
-        if !matches!(sent.stage, Stage::Accepted | Stage::Held) {
-            return None;
-        }
-        let is_paced = session.person()?.is_hosted();
-        let deadline = self.link.now().saturating_add(RELAY_ANSWER_MS);
-        loop {
-            let state =
-                self.call_daemon::<OutboxStatus>(&OneSent { id: sent.envelope_id }).await.ok()?;
-            let now = self.link.now();
-            let is_pending = state.pending && (is_paced || state.delay.is_some());
-            if state.waiting.is_some() || !is_pending || now >= deadline {
-                return (state.waiting.is_some() || state.held_for.is_some()).then_some(state);
-            }
-            self.link.quiet(now.saturating_add(POLL_MS)).await;
-        }
-    }
-
-    pub(crate) fn render_sent(
+    async fn call_send(
         &self,
-        result: &SendResult,
-        place: &ResolvedToolAddress,
-        ask: bool,
-        suggested: bool,
-        is_offline: bool,
-    ) -> SentMessage {
-        let is_chat = !matches!(place, ResolvedToolAddress::Agent(_));
-        let mut notes = Notes::one(match (is_chat, suggested) {
-            (true, true) => notes::SUGGESTED.to_owned(),
-            (true, false) => notes::POSTED.to_owned(),
-            (false, _) if is_offline => notes::DEVICE_OFFLINE.to_owned(),
-            (false, _) => notes::send_note(result),
-        });
-        if ask
-            && !matches!(result.stage, Stage::Rejected | Stage::Expired)
-            && !self.link().can_be_woken()
-        {
-            notes.push(notes::CHECK_TASK_STATE);
-        }
-        let from = result.to.as_str();
-        let expect = match result.stage {
-            Stage::Held => Some(ExpectedDelivery::OnConsent),
-            _ => result.expect.map(ExpectedDelivery::Estimated),
-        };
-
-        SentMessage {
-            to: result.to.clone(),
-            id: result.envelope_id,
-            stage: result.stage,
-            message_id: self.a2a_id_text(&result.message_id, from),
-            context_id: self.render_a2a_id(&result.context_id, from),
-            task_id: result.task_id,
-            code: result.code,
-            expect,
-            upload: None,
-            waiting: None,
-            wait: None,
-            notes,
-        }
+        recipient: &ResolvedToolAddress,
+        params: &SendParams,
+    ) -> Result<SendResult, ToolError> {
+        let is_reply = params.reply_to.is_some();
+        let sent = self.call_for_address::<MsgSend>(&params.clone().into(), recipient, is_reply).await;
+        let sent = sent.map_err(|error| match error.code {
+            Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
+            _ => error,
+        })?;
+        let result = sent.results.into_iter().next();
+        result.ok_or_else(|| ToolError::new(Code::Internal, "the daemon's answer has no result"))
     }
 
     /// Looks up the task with this id in which the session has `role`.
@@ -442,27 +285,54 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 }
 
-/// Adds to a send's note that it may need approval, and names a share that could answer sooner.
-fn add_recipient_advice(send_notes: &mut Notes, contacts: &Contacts, sent: &SendResult) {
-    let needs_approval = contacts.may_ask_first(&sent.to);
-    if needs_approval {
-        if sent.expect == Some(Expect::NextPrompt) {
-            *send_notes = Notes::one(notes::APPROVAL_WAKES);
-        }
-        send_notes.push_front(notes::MAY_NEED_APPROVAL);
-    }
-
-    let is_delayed = needs_approval
-        || matches!(sent.expect, Some(Expect::Offline | Expect::Kept | Expect::NextPrompt));
-    if is_delayed && sent.task_id.is_none() {
-        send_notes.extend(contacts.alternative_share(&sent.to).map(notes::suggest_share));
-    }
+fn is_colleagues_mailbox(session: &ToolSession, recipient: &ResolvedToolAddress) -> bool {
+    recipient.agent().is_some_and(|to| {
+        to.session.as_str() == MAILBOX && session.person().as_ref() != Some(&to.person)
+    })
 }
 
-fn may_still_be_answered(sent: &SentMessage) -> bool {
-    let outcome = sent.wait.as_ref().map(|wait| wait.outcome);
-    !matches!(sent.stage, Stage::Rejected | Stage::Expired)
-        && matches!(outcome, None | Some(Outcome::Pending | Outcome::Held))
+/// Refuses the arguments that do not fit this kind of recipient, or each other.
+fn check_arguments(args: &SendToolArgs, recipient: &ResolvedToolAddress) -> Result<(), ToolError> {
+    let is_chat = recipient.agent().is_none();
+    let (field, reason) = if args.ask && is_chat {
+        ("ask", "only an agent can be asked; to ask a person, write to person/cli with wait")
+    } else if args.wait.is_some() && is_chat {
+        ("wait", "only an agent can answer; to ask a person, write to person/cli")
+    } else if args.require_reply == Some(true) && is_chat {
+        ("requireReply", "only an agent can be required to reply")
+    } else if args.request.is_some() && !matches!(recipient, ResolvedToolAddress::Own(_)) {
+        ("request", "only with to \"me\"")
+    } else if args.on_behalf_of.is_some() && !args.ask {
+        ("onBehalfOf", "only with ask")
+    } else {
+        return Ok(());
+    };
+    Err(ToolError::invalid_field(field, reason))
+}
+
+/// Fills in the parameters that need no call to the daemon.
+fn new_params(
+    session: &ToolSession,
+    recipient: &ResolvedToolAddress,
+    args: &SendToolArgs,
+    asks_person: bool,
+) -> Result<SendParams, ToolError> {
+    let target = match recipient {
+        ResolvedToolAddress::Own(person) | ResolvedToolAddress::Person(person) => {
+            Target::Person(person.clone())
+        }
+        ResolvedToolAddress::Agent(address) => Target::Agent(address.clone()),
+        ResolvedToolAddress::Channel(name) => Target::Channel(name.clone()),
+    };
+    let text = Part::text(args.text.as_str().to_owned());
+
+    let mut params = SendParams::new(session.key.clone(), target, text_only_parts(text)?);
+    params.kind = args.ask.then_some(TaskOrMessage::Task);
+    let waits_for_reply = asks_person || (args.wait.is_some() && !args.ask);
+    params.metadata = reply_metadata(args.require_reply, waits_for_reply);
+    params.request =
+        args.request.as_ref().map(|request| ContactWish { contact: request.contact.clone() });
+    Ok(params)
 }
 
 /// Whether an address names the executor of a task.

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
-use messaging_actions::needs::{AttentionItemSummary, AwaitedExchange};
+use messaging_actions::needs::{AttentionItemSummary, AttentionKind, AwaitedExchange};
 use messaging_actions::team_repair::TeamRepair;
 use messaging_actions::team_repair::describe_silent_host;
 use messaging_actions::wording::count_with_noun;
@@ -273,7 +273,8 @@ impl StatusCommandData {
     /// Lists the needs that have no line of their own, as alarms have.
     pub(crate) fn listed_needs(&self) -> Vec<&AttentionItemSummary> {
         let has_line = |need: &AttentionItemSummary| {
-            need.kind == "alarm" || self.turned_off.iter().any(|notice| notice.id == need.id)
+            need.kind == AttentionKind::Alarm
+                || self.turned_off.iter().any(|notice| notice.id == need.id)
         };
         self.needs.iter().filter(|need| !has_line(need)).collect()
     }
@@ -347,7 +348,8 @@ impl StatusCommandData {
         let mut facts = self.warning_rows();
         let needs = self.listed_needs();
         for need in needs.iter().take(LISTED_NEEDS) {
-            let text = format!("{} {} (`{}`)", need.kind, need.summary_line(), need.command);
+            let text =
+                format!("{} {} (`{}`)", need.kind.as_str(), need.summary_line(), need.command);
             facts.add_styled("Needs you", text, TextStyle::Warn);
         }
         if let Some(more @ 1..) = needs.len().checked_sub(LISTED_NEEDS) {

@@ -1,6 +1,7 @@
 //! What waits for the person, and the state of each agent. Every view draws these, and decides nothing itself.
 
 mod exchanges;
+mod kind;
 
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
@@ -9,13 +10,14 @@ use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{Activity, ActivityState, LastWords, StuckMail, WorkState};
 use messaging_runtime::program::quoted;
 use messaging_tau_hub::TauContact;
-use messaging_worker::{WorkerAwaitingReview, WorkerStage};
+use messaging_worker::{WorkerAwaitingReview, WorkerNextStep, WorkerStage};
 use serde::Serialize;
 
 use crate::overview::{DeviceOverview, work_state};
 use crate::wording::count_with_noun;
 use crate::worker_rows::StateTone;
 pub use exchanges::{AwaitedExchange, ExchangeNeed, ExchangePlace};
+pub use kind::AttentionKind;
 
 /// The characters of a need's text that its summary keeps.
 const TEXT_CHARS: usize = 100;
@@ -46,8 +48,8 @@ pub enum AttentionItem<'a> {
 /// A need as one line. Its texts are safe for a terminal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AttentionItemSummary {
-    /// One word for its kind.
-    pub kind: &'static str,
+    /// What it is.
+    pub kind: AttentionKind,
     /// Identifies it among the needs of its kind.
     pub id: String,
     /// Whom it is from or about; empty if nobody.
@@ -59,6 +61,9 @@ pub struct AttentionItemSummary {
     /// The same as a person types it: with the short verb, and the last four characters of an id.
     #[serde(skip)]
     pub short_command: String,
+    /// What that command does, if it is about a worker.
+    #[serde(skip)]
+    pub worker_step: Option<WorkerNextStep>,
     /// How a screen words it, if it is a question between two people.
     #[serde(skip)]
     as_question: Option<QuestionWording>,
@@ -66,13 +71,13 @@ pub struct AttentionItemSummary {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct QuestionWording {
-    kind: &'static str,
+    kind: AttentionKind,
     who: String,
     text: String,
 }
 
 impl AttentionItemSummary {
-    fn new(kind: &'static str, id: &dyn ToString, who: &str, text: &str, command: &str) -> Self {
+    fn new(kind: AttentionKind, id: &dyn ToString, who: &str, text: &str, command: &str) -> Self {
         Self {
             kind,
             id: id.to_string(),
@@ -80,6 +85,7 @@ impl AttentionItemSummary {
             text: one_line(text, if who.is_empty() { 600 } else { TEXT_CHARS }),
             command: format!("messaging {command}"),
             short_command: String::new(),
+            worker_step: None,
             as_question: None,
         }
         .typed_as(command)
@@ -167,7 +173,7 @@ impl AttentionItem<'_> {
         let send_command_for = |agent: &AgentView| format!("send me/{} TEXT", agent.agent);
 
         match *self {
-            Self::Alarm(text) => line("alarm", &text, "", text, "doctor"),
+            Self::Alarm(text) => line(AttentionKind::Alarm, &text, "", text, "doctor"),
             Self::Permission(approval) => {
                 let id = approval.id;
                 let terminal_suffix = if approval.can_deny { "" } else { " (in its terminal)" };
@@ -177,16 +183,16 @@ impl AttentionItem<'_> {
                     _ if !approval.can_allow => (tool_call_text, format!("request show {id}")),
                     Some(first) => {
                         let options = first.options.iter().zip(1..);
-                        let options =
-                            options.map(|(option, number)| format!(" {number}. {}", option.label));
-                        let text =
-                            first.question.clone() + &options.into_iter().collect::<String>();
+                        let options: String = options
+                            .map(|(option, number)| format!(" {number}. {}", option.label))
+                            .collect();
+                        let text = first.question.clone() + &options;
                         (text, format!("allow {id} --answer NUMBER"))
                     }
                     None => (tool_call_text, format!("allow {id}")),
                 };
                 line(
-                    "permit",
+                    AttentionKind::Permit,
                     &id,
                     &format!("{}{terminal_suffix}", approval.asker()),
                     text.trim_end(),
@@ -196,10 +202,17 @@ impl AttentionItem<'_> {
             Self::Exchange(ref need) => need.summary.clone(),
             Self::Tau(TauContact { address, .. }) => {
                 let address = address.as_str();
-                line("tau", &address, address, "", &format!("tau accept {}", quoted(address)))
+                line(
+                    AttentionKind::Tau,
+                    &address,
+                    address,
+                    "",
+                    &format!("tau accept {}", quoted(address)),
+                )
             }
             Self::Stopped(agent, words) => {
-                let kind = if words.has_failed { "failed" } else { "said" };
+                let kind =
+                    if words.has_failed { AttentionKind::Failed } else { AttentionKind::Said };
                 let name = agent.agent.as_str();
                 line(kind, &name, name, words.text.as_untrusted(), &send_command_for(agent))
             }
@@ -207,7 +220,7 @@ impl AttentionItem<'_> {
                 let note = agent.status.as_ref().and_then(|status| status.note.as_ref());
                 let name = agent.agent.as_str();
                 line(
-                    "blocked",
+                    AttentionKind::Blocked,
                     &name,
                     name,
                     note.map_or("", |note| note.as_untrusted()),
@@ -223,7 +236,7 @@ impl AttentionItem<'_> {
                 let failure_reason =
                     mail.code.map_or("the relay has not been reached", |code| code.meaning());
                 line(
-                    "unsent",
+                    AttentionKind::Unsent,
                     &mail.to,
                     &mail_summary,
                     mail.delay.map_or(failure_reason, |delay| delay.meaning()),
@@ -232,16 +245,16 @@ impl AttentionItem<'_> {
             }
             Self::Review(waiting) => {
                 let kind = if waiting.stage == WorkerStage::ToReview {
-                    "review"
+                    AttentionKind::Review
                 } else {
-                    waiting.stage.as_str()
+                    AttentionKind::Worker(waiting.stage)
                 };
                 let name = waiting.record.handle();
                 let check_note =
                     waiting.facts.check.map(|check| format!("Check {}. ", check.as_str()));
                 let conflict_note =
                     if waiting.facts.request_conflicts { "Its request conflicts. " } else { "" };
-                line(
+                let summary = line(
                     kind,
                     &waiting.record.worker.task,
                     name.as_str(),
@@ -251,12 +264,19 @@ impl AttentionItem<'_> {
                         waiting.report()
                     ),
                     &waiting.next_command(),
-                )
+                );
+                AttentionItemSummary { worker_step: Some(waiting.next_step()), ..summary }
             }
             Self::Alert(alert) => {
                 let text = alert.line.as_deref().unwrap_or_default();
-                line("alert", &alert.id, "", text, &format!("notices ack {}", quoted(&alert.id)))
-                    .with_whole_id()
+                line(
+                    AttentionKind::Alert,
+                    &alert.id,
+                    "",
+                    text,
+                    &format!("notices ack {}", quoted(&alert.id)),
+                )
+                .with_whole_id()
             }
         }
     }

@@ -187,6 +187,7 @@ fn item_states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
     for AttentionItemSummary { kind, id, command, .. } in
         attention_items.iter().map(|need| need.summary(overview))
     {
+        let kind = kind.as_str();
         let id = format!("{kind}:{id}");
         let json = json!({"type": "need", "id": id, "kind": kind, "command": command});
         add_state(json, &format!("{kind}: {command}"), false);

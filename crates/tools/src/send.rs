@@ -182,7 +182,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         reference: Reference,
     ) -> Result<OnBehalfOf, ToolError> {
-        let id = self.resolve_task("onBehalfOf", reference, &session.key, TaskRole::Executor).await?;
+        let id =
+            self.resolve_task("onBehalfOf", reference, &session.key, TaskRole::Executor).await?;
         let Some(task) = self.find_task(session, &id, TaskRole::Executor).await? else {
             let message = "onBehalfOf is not a task that this session is running";
             return Err(ToolError::new(Code::NotFound, message));
@@ -239,7 +240,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         params: &SendParams,
     ) -> Result<SendResult, ToolError> {
         let is_reply = params.reply_to.is_some();
-        let sent = self.call_for_address::<MsgSend>(&params.clone().into(), recipient, is_reply).await;
+        let sent =
+            self.call_for_address::<MsgSend>(&params.clone().into(), recipient, is_reply).await;
         let sent = sent.map_err(|error| match error.code {
             Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
             _ => error,

@@ -10,6 +10,7 @@ use messaging_actions::content::{
     ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
 };
 use messaging_actions::detail::{DetailBody, FactValue, ItemDetail};
+use messaging_actions::needs::AttentionKind;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::{safe_line, truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::time::LocalTimeFormatter;
@@ -85,7 +86,7 @@ impl<'a> DetailPaneWriter<'a> {
             }
             TuiRowSubject::Undelivered(_, summary) => {
                 self.write_prose(&summary.summary_line(), PLAIN);
-                if summary.kind == "denied" {
+                if summary.kind == AttentionKind::Denied {
                     "Denied".to_owned()
                 } else {
                     self.write_field("The cause", &summary.short_command, PLAIN);

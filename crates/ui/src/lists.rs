@@ -3,7 +3,7 @@
 use messaging_actions::content::{ConversationRef, LoadedContent, MessageSearchHit};
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::needs::{
-    AgentDisplayState, AttentionItem, AttentionItemSummary, ExchangePlace,
+    AgentDisplayState, AttentionItem, AttentionItemSummary, AttentionKind, ExchangePlace,
 };
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX};
 use messaging_actions::text::safe_line;
@@ -235,7 +235,7 @@ impl TuiListBuilder<'_> {
                 AttentionItem::Review(waiting)
                     if failure_description(&waiting.record.worker).is_some() =>
                 {
-                    summary.kind = "failed";
+                    summary.kind = AttentionKind::Failed;
                     (TuiRowSubject::Work(waiting.record.worker.task), BAD)
                 }
                 AttentionItem::Review(waiting) => {
@@ -246,7 +246,10 @@ impl TuiListBuilder<'_> {
             };
             TuiListRow {
                 subject,
-                cells: vec![cell(summary.kind, style), cell(&summary.summary_line(), PLAIN)],
+                cells: vec![
+                    cell(summary.kind.as_str(), style),
+                    cell(&summary.summary_line(), PLAIN),
+                ],
                 note: None,
             }
         };

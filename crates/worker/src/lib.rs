@@ -69,7 +69,9 @@ pub use idle::KEEPER_RECONNECT;
 pub use logs::{RUN_SEPARATOR, read_guarded_log_end, read_log_end};
 pub use preset::WorkerHarness;
 pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord, tail_with_mark};
-pub use stage::{WorkReviewFacts, WorkerAwaitingReview, WorkerStage, failure_description};
+pub use stage::{
+    WorkReviewFacts, WorkerAwaitingReview, WorkerNextStep, WorkerStage, failure_description,
+};
 pub use usage::WorkerUsage;
 pub use worktree::worktrees;
 

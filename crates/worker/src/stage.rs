@@ -34,6 +34,23 @@ pub enum WorkerStage {
     Discarded,
 }
 
+/// What the person does next with a worker that has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WorkerNextStep {
+    /// Merge its branch.
+    Merge,
+    /// Let it repair a conflict or a failed check, and then merge.
+    ResolveMerge,
+    /// Open or update its pull request.
+    PullRequest,
+    /// Let it repair its pull request.
+    ResolvePullRequest,
+    /// Resume its conversation.
+    Continue,
+    /// Remove it, because it has no branch.
+    Clean,
+}
+
 impl WorkerStage {
     /// Returns the words that every view shows.
     #[must_use]
@@ -276,27 +293,40 @@ impl WorkerAwaitingReview {
     #[must_use]
     pub fn next_command(&self) -> String {
         let name = self.record.handle();
+        match self.next_step() {
+            WorkerNextStep::Merge => format!("merge {name}"),
+            WorkerNextStep::ResolveMerge => format!("merge {name} --resolve"),
+            WorkerNextStep::PullRequest => format!("pr {name}"),
+            WorkerNextStep::ResolvePullRequest => format!("pr {name} --resolve"),
+            WorkerNextStep::Continue => format!("send me/{name} \"Continue.\""),
+            WorkerNextStep::Clean => format!("workers clean {name}"),
+        }
+    }
+
+    /// Chooses what moves it on.
+    #[must_use]
+    pub fn next_step(&self) -> WorkerNextStep {
         let worker = &self.record.worker;
         let has_open_merge =
             || self.record.worktree().is_some_and(|tree| tree.merge_head().is_some());
         let failed_on_remote = || self.record.worktree()?.remote_of_failed_check(false);
         let is_for_request = self.facts.pull_request.is_some()
             || (self.facts.check.is_some() && failed_on_remote().is_some());
-        let verb = if is_for_request { "pr" } else { "merge" };
+        let (deliver, resolve) = if is_for_request {
+            (WorkerNextStep::PullRequest, WorkerNextStep::ResolvePullRequest)
+        } else {
+            (WorkerNextStep::Merge, WorkerNextStep::ResolveMerge)
+        };
+
         match self.stage {
             // Only the person can resolve the marked conflict of a plain command.
-            WorkerStage::Conflict if worker.harness.is_none() && has_open_merge() => {
-                format!("{verb} {name}")
-            }
-            _ if self.facts.request_conflicts => format!("pr {name} --resolve"),
-            WorkerStage::Conflict => format!("merge {name} --resolve"),
-            WorkerStage::Interrupted if worker.conversation.is_some() => {
-                format!("send me/{name} \"Continue.\"")
-            }
-            _ if self.facts.check == Some(CheckState::Failed) => format!("{verb} {name} --resolve"),
-            _ if is_for_request => format!("pr {name}"),
-            _ if worker.branch.is_some() => format!("merge {name}"),
-            _ => format!("workers clean {name}"),
+            WorkerStage::Conflict if worker.harness.is_none() && has_open_merge() => deliver,
+            _ if self.facts.request_conflicts => WorkerNextStep::ResolvePullRequest,
+            WorkerStage::Conflict => WorkerNextStep::ResolveMerge,
+            WorkerStage::Interrupted if worker.conversation.is_some() => WorkerNextStep::Continue,
+            _ if self.facts.check == Some(CheckState::Failed) => resolve,
+            _ if is_for_request || worker.branch.is_some() => deliver,
+            _ => WorkerNextStep::Clean,
         }
     }
 }

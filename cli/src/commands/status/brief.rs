@@ -1,10 +1,11 @@
 //! The status that a terminal shows: what needs the person, the workers, and one line of health.
 //! Spec: §11
 
-use messaging_actions::needs::AttentionItemSummary;
+use messaging_actions::needs::{AttentionItemSummary, AttentionKind};
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::wording::count_with_noun;
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
+use messaging_worker::WorkerNextStep;
 
 use crate::render::{self, KeyValueList};
 use crate::screen::{OutputSettings, TextStyle};
@@ -19,9 +20,16 @@ const LEAST_TEXT: usize = 12;
 
 /// One line under "Needs you".
 struct NeedLine {
-    kind: &'static str,
+    /// The line that counts the others has none.
+    kind: Option<AttentionKind>,
     text: String,
     command: String,
+}
+
+impl NeedLine {
+    fn word(&self) -> &'static str {
+        self.kind.map_or("", AttentionKind::as_str)
+    }
 }
 
 impl StatusCommandData {
@@ -67,7 +75,7 @@ impl StatusCommandData {
 
     fn attention_lines(&self) -> Vec<NeedLine> {
         let is_ready_to_merge = |need: &&AttentionItemSummary| {
-            need.kind == "review" && need.command == format!("messaging merge {}", need.who)
+            need.kind == AttentionKind::Review && need.worker_step == Some(WorkerNextStep::Merge)
         };
         let (ready, others): (Vec<_>, Vec<_>) =
             self.listed_needs().into_iter().partition(is_ready_to_merge);
@@ -80,13 +88,13 @@ impl StatusCommandData {
                 let is_worker =
                     self.workers.iter().any(|row| !row.is_running && row.task.as_str() == need.id);
                 let text = if is_worker { need.who.clone() } else { need.summary_line() };
-                NeedLine { kind: need.kind, text, command: need.short_command.clone() }
+                NeedLine { kind: Some(need.kind), text, command: need.short_command.clone() }
             })
             .collect();
         if let [first, rest @ ..] = &ready[..] {
             let name = if rest.is_empty() { &first.who } else { "NAME" };
             lines.push(NeedLine {
-                kind: "review",
+                kind: Some(AttentionKind::Review),
                 text: ready.iter().map(|need| need.who.as_str()).collect::<Vec<_>>().join(", "),
                 command: format!("messaging diff {name}, then merge or pr"),
             });
@@ -97,7 +105,7 @@ impl StatusCommandData {
             [(other_mail, "message", "inbox"), (counts.unread, "chat message", "chat")]
         });
         lines.extend(counts.filter(|(count, ..)| *count > 0).map(|(count, noun, verb)| NeedLine {
-            kind: "unread",
+            kind: Some(AttentionKind::Unread),
             text: count_with_noun(count, noun),
             command: format!("messaging {verb}"),
         }));
@@ -105,7 +113,7 @@ impl StatusCommandData {
         if lines.len() > NEED_LINES {
             let text = format!("{} more", lines.split_off(NEED_LINES - 1).len());
             lines.push(NeedLine {
-                kind: "",
+                kind: None,
                 text,
                 command: "messaging status --verbose".to_owned(),
             });
@@ -164,12 +172,12 @@ impl StatusCommandData {
 /// Aligns the needs in three columns. Their texts give way to their commands.
 fn render_needs(screen: &OutputSettings, lines: &[NeedLine]) -> String {
     const GAPS: usize = 6;
-    let kind_width = lines.iter().map(|line| line.kind.len()).max().unwrap_or_default();
+    let kind_width = lines.iter().map(|line| line.word().len()).max().unwrap_or_default();
     let room =
         |line: &NeedLine| screen.width.saturating_sub(kind_width + GAPS + width(&line.command));
     let max_text_width = lines.iter().map(|line| width(&line.text)).max().unwrap_or_default();
     // An alert with a long id gets rows of its own, and so leaves the others their room.
-    let aligned = lines.iter().filter(|line| line.kind != "alert");
+    let aligned = lines.iter().filter(|line| line.kind != Some(AttentionKind::Alert));
     let min_available_width = aligned.map(room).filter(|room| *room >= LEAST_TEXT).min();
     let text_width = min_available_width
         .or(lines.iter().map(room).min())
@@ -178,10 +186,10 @@ fn render_needs(screen: &OutputSettings, lines: &[NeedLine]) -> String {
         .min(max_text_width);
 
     let render = |line: &NeedLine| {
-        let kind =
-            screen.paint(TextStyle::Warn, line.kind) + &" ".repeat(kind_width - line.kind.len());
+        let kind = screen.paint(TextStyle::Warn, line.word())
+            + &" ".repeat(kind_width - line.word().len());
         // An alert's text has its remedy, and its command only dismisses it. Each command starts a row, to be pasted.
-        if line.kind == "alert" && width(&line.text) > text_width {
+        if line.kind == Some(AttentionKind::Alert) && width(&line.text) > text_width {
             let margin = " ".repeat(kind_width + 4);
             let text = format!(
                 "{}\nTo dismiss: {}",

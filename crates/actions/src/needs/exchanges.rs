@@ -11,7 +11,7 @@ use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
 use serde::Serialize;
 
-use super::{AttentionItemSummary, QuestionWording, TEXT_CHARS};
+use super::{AttentionItemSummary, AttentionKind, QuestionWording, TEXT_CHARS};
 use crate::content::ConversationRef;
 use crate::detail::RequestRecipient;
 use crate::overview::{ASKING, DeviceOverview, MAILBOX};
@@ -102,14 +102,16 @@ impl DeviceOverview {
         let preview = exchange.preview.as_untrusted();
         let is_denied = exchange.denied || preview == DECLINED_NOTICE;
         let (kind, text) = match (exchange.direction, exchange.state) {
-            (Direction::In, _) if exchange.session.as_str() == MAILBOX => ("question", question),
+            (Direction::In, _) if exchange.session.as_str() == MAILBOX => {
+                (AttentionKind::Question, question)
+            }
             (Direction::Out, ExchangeState::Answered | ExchangeState::Undelivered) if is_denied => {
-                ("denied", question)
+                (AttentionKind::Denied, question)
             }
             (Direction::Out, ExchangeState::Answered) => {
-                ("answer", format!("{question} → {preview}"))
+                (AttentionKind::Answer, format!("{question} → {preview}"))
             }
-            (Direction::Out, ExchangeState::Undelivered) => ("unsent", question),
+            (Direction::Out, ExchangeState::Undelivered) => (AttentionKind::Unsent, question),
             _ => return None,
         };
         let who = one_line(&spelling::format_author(self, &exchange.peer), 300);
@@ -217,10 +219,10 @@ impl DeviceOverview {
                 } else {
                     own_conversation
                 };
-                ("question", id, peer, format!("reply {id} TEXT{mailbox_flag}"), place)
+                (AttentionKind::Question, id, peer, format!("reply {id} TEXT{mailbox_flag}"), place)
             }
             (ExchangeStep::Reply, Some(task)) => (
-                "input",
+                AttentionKind::Input,
                 task,
                 format!("{peer} asks you"),
                 format!("task reply {task} TEXT{mailbox_flag}"),
@@ -230,7 +232,7 @@ impl DeviceOverview {
                 if state == ExchangeState::AskerStopped && is_asking(task) =>
             {
                 (
-                    "input",
+                    AttentionKind::Input,
                     task,
                     format!("{peer} asks {session}"),
                     prompt_command,
@@ -238,7 +240,7 @@ impl DeviceOverview {
                 )
             }
             (ExchangeStep::Read, None) if is_closed_agent => (
-                "result",
+                AttentionKind::Result,
                 exchange.answer.unwrap_or(id),
                 format!("{peer} → {session} (closed)"),
                 format!("agents read {session} {peer}"),
@@ -257,7 +259,7 @@ impl DeviceOverview {
                     (None, Some(answer)) => ("read", answer, own_conversation),
                     (None, None) => ("read", id, ExchangePlace::Undelivered(id)),
                 };
-                ("result", id, who, format!("{verb} {id}{mailbox_flag}"), place)
+                (AttentionKind::Result, id, who, format!("{verb} {id}{mailbox_flag}"), place)
             }
             _ => {
                 let note = match state {
@@ -266,7 +268,7 @@ impl DeviceOverview {
                     _ => "",
                 };
                 (
-                    "unseen",
+                    AttentionKind::Unseen,
                     id,
                     format!("{peer} → {session}{note}"),
                     prompt_command,
@@ -286,7 +288,11 @@ impl DeviceOverview {
         } else {
             summary.with_whole_id()
         };
-        Some(ExchangeNeed { summary, place, is_urgent: matches!(kind, "question" | "input") })
+        Some(ExchangeNeed {
+            summary,
+            place,
+            is_urgent: matches!(kind, AttentionKind::Question | AttentionKind::Input),
+        })
     }
 
     /// Derives the exchanges from the lists of a daemon that sends none.
@@ -386,7 +392,7 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
             let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
             let text = if held.is_stopped() && !has_own_row { held.reason.as_ref() } else { None };
             (
-                if is_task { "task" } else { "message" },
+                if is_task { AttentionKind::Task } else { AttentionKind::Message },
                 sender_and_recipient,
                 text.unwrap_or(&held.preview),
                 step,
@@ -394,10 +400,10 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
         }
         RequestView::Contact { person, email, text, .. } => {
             let sender_name = email.as_ref().map_or(person.as_str(), |email| email.as_untrusted());
-            ("contact", sender_name.to_owned(), text, RequestStep::Accept)
+            (AttentionKind::Contact, sender_name.to_owned(), text, RequestStep::Accept)
         }
         RequestView::Suggestion { agent, email, .. } => {
-            ("contact", format!("suggested by {agent}"), email, RequestStep::Show)
+            (AttentionKind::Contact, format!("suggested by {agent}"), email, RequestStep::Show)
         }
     };
 

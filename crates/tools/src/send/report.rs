@@ -77,7 +77,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             result.expect == Some(Expect::Offline) && result.stage == Stage::Accepted;
         let is_offline = seems_offline && until.is_none() && self.is_device_offline().await;
         let is_suggested = params.request.is_some();
-        let mut output = self.render_sent(result, recipient, send.is_task(), is_suggested, is_offline);
+        let mut output =
+            self.render_sent(result, recipient, send.is_task(), is_suggested, is_offline);
 
         if send.is_mail()
             && send.is_continuation()
@@ -101,7 +102,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let AcceptedSend { session, params, result, until, .. } = send;
         let key = params.idempotency_key.clone();
         if let Some(state) = self.fetch_delay(session, result).await {
-            let needs_person = state.held_for.is_some() || state.delay.is_some_and(Delay::stops_all);
+            let needs_person =
+                state.held_for.is_some() || state.delay.is_some_and(Delay::stops_all);
             describe_delay(state, output);
             if until.is_some() && needs_person {
                 output.wait = Some(WaitOutput::pending(key));
@@ -112,8 +114,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let can_be_woken = self.link().can_be_woken();
         let wakes_on_reply = send.expects_reply() && can_be_woken;
         if let Some(until) = *until
-            && let Err(error) =
-                self.wait_for_outcome(session, result, key.clone(), until, wakes_on_reply, output).await
+            && let Err(error) = self
+                .wait_for_outcome(session, result, key.clone(), until, wakes_on_reply, output)
+                .await
         {
             // The send succeeded, so a failed wait must not look like a failed send.
             output.wait = Some(WaitOutput::pending(key));

@@ -43,7 +43,7 @@ fn an_exchange_either_needs_the_person_or_says_whose_move_it_is() {
 
         let needs = overview.attention_items().into_iter().map(|need| need.summary(&overview));
         let mut lines: Vec<_> =
-            needs.map(|need| format!("{}: {}", need.kind, need.short_command)).collect();
+            needs.map(|need| format!("{}: {}", need.kind.as_str(), need.short_command)).collect();
         lines.extend(overview.awaited_exchanges().into_iter().map(|awaited| awaited.reason));
         assert!(matches!(&lines[..], [line] if line.starts_with(expected)), "{state}: {lines:?}");
     }

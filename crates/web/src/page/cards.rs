@@ -2,7 +2,7 @@
 
 use messaging_actions::content::ConversationRef;
 use messaging_actions::detail::ItemDetail;
-use messaging_actions::needs::{AttentionItem, ExchangePlace};
+use messaging_actions::needs::{AttentionItem, AttentionKind, ExchangePlace};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::permission;
 use messaging_core::peer_text::PeerText;
@@ -47,12 +47,12 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
         AttentionItem::Permission(prompt) => approval_card(prompt),
         AttentionItem::Exchange(need) => {
             let word = match summary.kind {
-                "question" => "Question",
-                "input" => "Needs input",
-                "result" => "Result",
-                "answer" => "Answer",
-                "denied" => "Denied",
-                "unsent" => "Not delivered",
+                AttentionKind::Question => "Question",
+                AttentionKind::Input => "Needs input",
+                AttentionKind::Result => "Result",
+                AttentionKind::Answer => "Answer",
+                AttentionKind::Denied => "Denied",
+                AttentionKind::Unsent => "Not delivered",
                 _ => "Not seen",
             };
             let card = WebCard {
@@ -74,7 +74,7 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                     WebCard { open: address.map(WebDetailTarget::Agent), ..card }
                 }
                 ExchangePlace::Agent(ConversationRef::Mail { session, person, agent }, _)
-                    if matches!(summary.kind, "answer" | "denied") =>
+                    if matches!(summary.kind, AttentionKind::Answer | AttentionKind::Denied) =>
                 {
                     WebCard { open: Some(WebDetailTarget::Mail(session, person, agent)), ..card }
                 }

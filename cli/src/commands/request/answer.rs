@@ -63,13 +63,30 @@ pub(crate) struct RequestOnceArgs {
 /// The next step for a refused `--act`.
 const TYPE_IT: &str = "run it in your own terminal, or omit --act.";
 
+/// How an approval differs from the usual one.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum ApprovalKind {
+    #[default]
+    Plain,
+    /// `--act`: the agent may do what the request asks, without the guard.
+    Act,
+    /// `--redacted`: the passages that the judge flagged are removed.
+    Redacted,
+}
+
+impl ApprovalKind {
+    /// Returns the requests that it can apply to. `--act` also applies to those that are already allowed.
+    pub(super) fn requests(self) -> ListRequests {
+        if self == Self::Act { ListRequests::FOR_ACT } else { ListRequests::WAITING }
+    }
+}
+
 /// What the person adds to an answer.
 #[derive(Debug, Default)]
 pub(super) struct RequestAnswerOptions {
     pub(super) reason: Option<String>,
     pub(super) answers: Vec<String>,
-    pub(super) act: bool,
-    pub(super) is_redacted: bool,
+    pub(super) approval: ApprovalKind,
     /// Whether the request is shown even if no question follows.
     pub(super) shows: bool,
     /// Whether the person gave no id, so that this may be a newer request than the one that they read.
@@ -146,7 +163,7 @@ pub(crate) struct RequestBlockArgs {
 impl RequestOnceArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let answer_options = RequestAnswerOptions {
-            act: self.act,
+            approval: if self.act { ApprovalKind::Act } else { ApprovalKind::Plain },
             answers: self.answers,
             ..RequestAnswerOptions::default()
         };
@@ -191,14 +208,16 @@ impl RequestSelectionArgs {
         let link = context.connect().await?;
         if let Some(approval) = self.id.find_approval(&link).await? {
             match approval.request {
-                _ if extra.is_redacted => {
+                _ if extra.approval == ApprovalKind::Redacted => {
                     return Err(CliError::usage(
                         "a permission prompt has no redactions",
                         "omit --redacted.",
                     ));
                 }
                 // These two answers are about the whole request for which the guard stopped the call.
-                Some(request) if extra.act || answer == Answer::Block => self.id = request.into(),
+                Some(request) if extra.approval == ApprovalKind::Act || answer == Answer::Block => {
+                    self.id = request.into()
+                }
                 _ => {
                     return super::approval::answer(
                         context, &link, &approval, answer, self.all, extra,
@@ -215,14 +234,13 @@ impl RequestSelectionArgs {
             Some(reason) => Some((self.id.find_request(&link).await?, reason)),
             None => None,
         };
-        if extra.act && !std::io::stdin().is_terminal() {
+        if extra.approval == ApprovalKind::Act && !std::io::stdin().is_terminal() {
             return Err(CliError::new(Code::Forbidden, "--act must be typed in a terminal")
                 .with_remedy(TYPE_IT));
         }
 
-        let list_params = if extra.act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
-        let id = if extra.act {
-            self.id.find_request_among(&link, list_params).await?.id()
+        let id = if extra.approval == ApprovalKind::Act {
+            self.id.find_request_among(&link, extra.approval.requests()).await?.id()
         } else {
             self.id.id(&link).await?
         };
@@ -239,15 +257,13 @@ impl RequestSelectionArgs {
         let request = PendingRequestRef::from(id).find_request(&link).await.ok();
         let mut params = latest::AnswerRequest::from(params);
         params.follow_ups = follow_ups;
-        params.act = extra.act;
-        params.redacted = extra.is_redacted;
-        let answer_result =
-            link.call::<call::RequestAnswer>(&params).await.map_err(|fault| match extra.act {
-                true => fault.with_remedy_for_code(Code::Forbidden, TYPE_IT),
-                false => {
-                    fault.with_remedy_for_code(Code::Forbidden, "run it in your own terminal.")
-                }
-            })?;
+        params.act = extra.approval == ApprovalKind::Act;
+        params.redacted = extra.approval == ApprovalKind::Redacted;
+        let remedy = if params.act { TYPE_IT } else { "run it in your own terminal." };
+        let answer_result = link
+            .call::<call::RequestAnswer>(&params)
+            .await
+            .map_err(|fault| fault.with_remedy_for_code(Code::Forbidden, remedy))?;
 
         if let Some(RequestView::Contact { person, .. }) = &request
             && answer == Answer::Accept
@@ -274,10 +290,12 @@ impl RequestSelectionArgs {
                 "{done} 1 request, with {}\nTo end the conversation sooner, run `messaging deny {id}`.\n",
                 wording::FOLLOW_UPS
             ),
-            1 if extra.act && context.screen.tty => {
+            1 if extra.approval == ApprovalKind::Act && context.screen.tty => {
                 format!("{done} 1 request\nTo take that back, run `messaging deny {id}`.\n")
             }
-            1 if extra.is_redacted => format!("{done} 1 request, without the judge's passages\n"),
+            1 if extra.approval == ApprovalKind::Redacted => {
+                format!("{done} 1 request, without the judge's passages\n")
+            }
             1 => format!("{done} 1 request\n"),
             count => format!("{done} {count} requests\n"),
         };

@@ -12,7 +12,7 @@ use messaging_ipc::latest::{ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use std::borrow::Borrow as _;
 
-use super::answer::{RequestAnswerOptions, request_sender};
+use super::answer::{ApprovalKind, RequestAnswerOptions, request_sender};
 use super::{fresh, show};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -33,6 +33,38 @@ pub(super) enum AnswerConfirmation {
     Ended(CliOutput),
 }
 
+/// How the person confirms.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConfirmationMode {
+    /// They are asked.
+    Prompt,
+    /// They gave `--yes`.
+    Yes,
+    /// There is no terminal in which to ask them.
+    Impossible,
+}
+
+impl ConfirmationMode {
+    fn of(context: &CliContext) -> Self {
+        if context.globals.yes {
+            Self::Yes
+        } else if prompt::can_ask() {
+            Self::Prompt
+        } else {
+            Self::Impossible
+        }
+    }
+}
+
+/// What the daemon says that an answer would do.
+struct AnswerEffect {
+    question: String,
+    /// Names the verified sender, or is empty.
+    sender_note: String,
+    /// Whether the request is for a session, unlike a contact request.
+    has_recipient: bool,
+}
+
 /// Describes an answer's effect, and asks for confirmation unless --yes was given.
 pub(super) async fn confirm_answer(
     context: &CliContext,
@@ -41,74 +73,121 @@ pub(super) async fn confirm_answer(
     options: &RequestAnswerOptions,
 ) -> Result<AnswerConfirmation, CliError> {
     let &AnswerRequest { id, answer, all } = params;
-    let mut question = wording::ACT.to_owned();
-    let mut sender_note = String::new();
-    let mut is_plain_allow =
-        options.shows && answer == Answer::Once && !options.is_redacted && !options.act;
-    if !options.act {
-        let preview = link.call::<call::RequestAnswerPreview>(params).await.map_err(|fault| {
-            fault.with_remedy_for_code(
-                Code::InvalidRequest,
-                "check the kind of request with `messaging request show`.",
-            )
-        })?;
-        is_plain_allow &= preview.to.is_some();
-        question = guard_promise::complete_answer_preview(
-            link.borrow(),
-            &context.socket_location()?,
-            params,
-            &preview,
-        )
-        .await;
-        if preview.from.email.is_some() {
-            sender_note = format!(" Verified sender: {}.", preview.from.verified());
-        }
+    let mode = ConfirmationMode::of(context);
+    let effect = preview_answer(context, link, params, options.approval).await?;
+
+    // Nobody is asked to allow a request that they have not seen.
+    let asks_to_allow =
+        mode == ConfirmationMode::Prompt && matches!(answer, Answer::Once | Answer::Always);
+    let (detail, shown) = if options.shows || options.approval == ApprovalKind::Act || asks_to_allow
+    {
+        show_requests(context, link, params, options.approval, mode).await?
+    } else {
+        Default::default()
+    };
+
+    let is_plain_allow = options.shows
+        && answer == Answer::Once
+        && options.approval == ApprovalKind::Plain
+        && effect.has_recipient;
+    if is_plain_allow
+        && let Some(confirmation) =
+            offer_alternatives(context, link, id, mode, &detail, &effect).await?
+    {
+        return Ok(confirmation);
     }
 
-    let will_prompt = !context.globals.yes && prompt::can_ask();
-    let mut detail = ItemDetail::default();
-    let mut shown = Vec::new();
-    if options.shows
-        || options.act
-        || (will_prompt && matches!(answer, Answer::Once | Answer::Always))
-    {
-        (detail, shown) = show_requests(context, link, params, options.act, will_prompt).await?;
-    }
-    let question_for =
-        |action| detail.choices.iter().find(|choice| choice.action == action)?.question.clone();
-    let act_question = if options.act { question_for(UserAction::Instruct(id)) } else { None };
-    if !all && let Some(own) = act_question.or_else(|| question_for(UserAction::Answer(id, answer)))
-    {
-        question = own + &sender_note;
-    }
-    if options.is_redacted {
-        question += " The judge's passages are removed first.";
+    let question = word_question(params, options.approval, &detail, effect);
+    Ok(if !context.confirm(&question).await? {
+        AnswerConfirmation::Ended(CliOutput::declined())
+    } else if all && asks_to_allow {
+        AnswerConfirmation::Shown(shown)
+    } else {
+        AnswerConfirmation::AsGiven
+    })
+}
+
+async fn preview_answer(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    params: &AnswerRequest,
+    approval: ApprovalKind,
+) -> Result<AnswerEffect, CliError> {
+    if approval == ApprovalKind::Act {
+        let question = wording::ACT.to_owned();
+        return Ok(AnswerEffect { question, sender_note: String::new(), has_recipient: true });
     }
 
-    if is_plain_allow && will_prompt {
-        if let Some(output) = fresh::offer(context, link, id).await? {
-            return Ok(AnswerConfirmation::Ended(output));
-        }
-        if !context.globals.json
-            && let Some(question) = question_for(UserAction::AllowConversation(id))
-        {
-            return confirm_conversation(&(question + &sender_note)).await;
-        }
-    } else if is_plain_allow {
+    let preview = link.call::<call::RequestAnswerPreview>(params).await.map_err(|fault| {
+        let remedy = "check the kind of request with `messaging request show`.";
+        fault.with_remedy_for_code(Code::InvalidRequest, remedy)
+    })?;
+    let location = context.socket_location()?;
+    let question =
+        guard_promise::complete_answer_preview(link.borrow(), &location, params, &preview).await;
+    let sender_note = match preview.from.email {
+        Some(_) => format!(" Verified sender: {}.", preview.from.verified()),
+        None => String::new(),
+    };
+    Ok(AnswerEffect { question, sender_note, has_recipient: preview.to.is_some() })
+}
+
+/// Offers a fresh answer or follow-ups in place of a plain approval. Returns `None` if the plain question is still to be asked.
+async fn offer_alternatives(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    id: Ulid,
+    mode: ConfirmationMode,
+    detail: &ItemDetail,
+    effect: &AnswerEffect,
+) -> Result<Option<AnswerConfirmation>, CliError> {
+    if mode != ConfirmationMode::Prompt {
         fresh::note_if_closed(context, link, id).await;
-        if context.globals.yes
+        if mode == ConfirmationMode::Yes
             && let Some(warning) = guard_warning(context, link, id).await
         {
             context.print_note(warning);
         }
+        return Ok(None);
     }
-    Ok(match context.confirm(&question).await? {
-        true if all && will_prompt && matches!(answer, Answer::Once | Answer::Always) => {
-            AnswerConfirmation::Shown(shown)
+
+    if let Some(output) = fresh::offer(context, link, id).await? {
+        return Ok(Some(AnswerConfirmation::Ended(output)));
+    }
+    match question_for(detail, UserAction::AllowConversation(id)) {
+        Some(question) if !context.globals.json => {
+            confirm_conversation(&(question + &effect.sender_note)).await.map(Some)
         }
-        true => AnswerConfirmation::AsGiven,
-        false => AnswerConfirmation::Ended(CliOutput::declined()),
-    })
+        _ => Ok(None),
+    }
+}
+
+/// Prefers the question of the request's own choice, which the other views ask too, to the daemon's general one.
+fn word_question(
+    params: &AnswerRequest,
+    approval: ApprovalKind,
+    detail: &ItemDetail,
+    effect: AnswerEffect,
+) -> String {
+    let &AnswerRequest { id, answer, all } = params;
+    let usual = question_for(detail, UserAction::Answer(id, answer));
+    let own = match approval {
+        ApprovalKind::Act => question_for(detail, UserAction::Instruct(id)).or(usual),
+        ApprovalKind::Plain | ApprovalKind::Redacted => usual,
+    };
+
+    let mut question = match own {
+        Some(own) if !all => own + &effect.sender_note,
+        _ => effect.question,
+    };
+    if approval == ApprovalKind::Redacted {
+        question += " The judge's passages are removed first.";
+    }
+    question
+}
+
+fn question_for(detail: &ItemDetail, action: UserAction) -> Option<String> {
+    detail.choices.iter().find(|choice| choice.action == action)?.question.clone()
 }
 
 async fn confirm_conversation(question: &str) -> Result<AnswerConfirmation, CliError> {
@@ -125,12 +204,12 @@ async fn show_requests(
     context: &CliContext,
     link: &DaemonLink<'_>,
     params: &AnswerRequest,
-    is_act: bool,
-    will_prompt: bool,
+    approval: ApprovalKind,
+    mode: ConfirmationMode,
 ) -> Result<(ItemDetail, Vec<Ulid>), CliError> {
     let screen = OutputSettings::for_questions();
-    let list_params = if is_act { ListRequests::FOR_ACT } else { ListRequests::WAITING };
-    let mut requests = link.call::<call::RequestList>(&list_params).await?.requests;
+    let is_act = approval == ApprovalKind::Act;
+    let mut requests = link.call::<call::RequestList>(&approval.requests()).await?.requests;
     if params.all {
         // --all covers either the held requests or the delivered ones, and none that is already allowed.
         let held = link.call::<call::RequestList>(&ListRequests::default()).await?.requests;
@@ -149,10 +228,11 @@ async fn show_requests(
     let mut shown = Vec::new();
     for request in &requests {
         let is_named = request.id() == params.id;
-        let text = if is_named && (will_prompt || is_act) {
+        let text = if is_named && (mode == ConfirmationMode::Prompt || is_act) {
             let overview = show::read_overview(context, link, request).await?;
             detail = overview.describe_request(request);
-            let is_for_offer = matches!(request, RequestView::Task(held) if overview.request_recipient(held) == RequestRecipient::Offer && !overview.is_me(&held.person));
+            let is_for_offer = matches!(request, RequestView::Task(held)
+                if overview.request_recipient(held) == RequestRecipient::Offer && !overview.is_me(&held.person));
             if is_act
                 && is_for_offer
                 && detail

@@ -7,7 +7,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::latest::{ListRequests, RequestView};
 use messaging_ipc::params::consent::Answer;
 
-use super::answer::{RequestAnswerOptions, RequestSelectionArgs};
+use super::answer::{ApprovalKind, RequestAnswerOptions, RequestSelectionArgs};
 use super::{conversation, sender};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -119,9 +119,15 @@ impl AllowArgs {
             _ => Answer::Once,
         };
 
+        let approval = if self.act {
+            ApprovalKind::Act
+        } else if self.redacted {
+            ApprovalKind::Redacted
+        } else {
+            ApprovalKind::Plain
+        };
         let answer_options = RequestAnswerOptions {
-            act: self.act,
-            is_redacted: self.redacted,
+            approval,
             answers: self.answers,
             shows: true,
             is_unnamed: typed_request_ref.as_ref() != Some(&id),

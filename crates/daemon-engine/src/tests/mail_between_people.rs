@@ -142,7 +142,7 @@ fn an_outcome_for_a_closed_window_is_listed_until_the_person_dismisses_it() {
     ] {
         let (mut fixture, _) = team();
         let window = fixture.session(ALICE, "api", json!({"folder": "/api"}));
-        let grant = json!({"subject": {"person": "alice"}, "ask": "request", "trusted": false});
+        let grant = json!({"subject": {"person": "alice"}, "ask": "request", "trust": false});
         fixture.call(BOB, PERSON, "grant.set", grant).unwrap();
         fixture.advance(3_000);
         params["id"] = ask(&mut fixture, &window, "bob/cli").into();

@@ -45,7 +45,7 @@ fn a_trusted_colleagues_words_refuse_only_until_the_next_turns_prompt() {
                 BOB,
                 PERSON,
                 "grant.set",
-                json!({"subject": {"person": "alice"}, "ask": "open", "trusted": true}),
+                json!({"subject": {"person": "alice"}, "ask": "open", "trust": true}),
             )
             .unwrap();
         report_hook(&mut fixture, &window, "shop", "busy");

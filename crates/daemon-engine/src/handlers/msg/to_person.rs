@@ -14,7 +14,7 @@ use crate::realm::EnvelopeRecipient;
 use crate::store::sent::SentRow;
 use crate::store::{inbox, mail_copies, renewals};
 use crate::transport::outbound;
-use crate::turn::ctx::{CallResult, TurnContext, split_refusal};
+use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// Returns the mailbox on each of a person's devices, those that are in use first. Returns none for any other address.
 pub(super) fn mailboxes(
@@ -28,10 +28,11 @@ pub(super) fn mailboxes(
     {
         return Ok(Vec::new());
     }
-    if let Err(refusal) = split_refusal(resolve_agent(engine, cx, address))?
-        && refusal.as_code() != Code::AmbiguousAddress
-    {
-        return Err(refusal.into());
+    // Several mailboxes are no error here. A call that has to wait for the person's presence still does.
+    match resolve_agent(engine, cx, address) {
+        Err(CallError::Refused(refusal)) if refusal.as_code() == Code::AmbiguousAddress => {}
+        Err(error) => return Err(error),
+        Ok(_) => {}
     }
 
     let mut mailboxes = Vec::new();

@@ -114,7 +114,7 @@ impl WhyReport<'_> {
         if self.has_skipped {
             text += " Conversations that may have had another provider or a colleague's request were not searched.";
         }
-        text + " They can run `messaging why FILE:LINE` in a terminal, which searches all of Claude Code's and Codex's."
+        text + " You cannot search further. In their own terminal, `messaging why` searches all that Claude Code and Codex have saved."
     }
 
     fn offer_question(&self, change: &CodeChange, author: Option<&CommitAuthor>) -> Option<String> {

@@ -201,7 +201,7 @@ pub(crate) const fn explain_relay_failure(
         Cause::TunnelFailed => (
             "tunnel_failed",
             "the process that connects to the relay's host has failed",
-            "run `messaging daemon restart`, and check that security software lets `messaging` start and open sockets.",
+            "run `messaging daemon restart`, and check that security software lets `messaging` start and open sockets. The daemon's log has the cause.",
         ),
         Cause::RosterForked => (
             "roster_forked",

@@ -260,10 +260,10 @@ struct HookHandler<'a> {
     event: HookEvent,
 }
 
-/// Connects to the daemon, and logs why that failed. A hook prints no error, because a model might read it.
-fn connect(place: &Place, deadline: Instant) -> Option<Blocking> {
-    let connected = Blocking::connect(place, Socket::Agent, deadline);
-    connected.inspect_err(|error| tracing::debug!(event = "hook.no_daemon", code = %error.code(), cause = %error.message())).ok()
+/// Connects to the daemon. The client logs the cause of a failure as `daemon.unreachable`, and a hook
+/// prints nothing more, because a model might read it.
+pub(crate) fn connect(place: &Place, deadline: Instant) -> Option<Blocking> {
+    Blocking::connect(place, Socket::Agent, deadline).ok()
 }
 
 impl HookHandler<'_> {

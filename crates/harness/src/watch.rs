@@ -180,7 +180,7 @@ fn close_conversations(place: &Place, session_file: &LoadedSessionFile) -> bool 
     for session_file in &session_files {
         direct::close_conversation(
             place,
-            Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1)).ok(),
+            crate::hook::connect(place, Instant::now() + Duration::from_secs(1)),
             session_file,
         );
     }

@@ -2,8 +2,9 @@
 //! Spec: §7 "Routes"
 //!
 //! Its first line of input has the settings, and the end of its input stops it. It prints its port, and then each change of path.
+//! If it cannot start, it prints the cause to its standard error.
 
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -50,31 +51,65 @@ pub(crate) struct ChildSettings {
 /// Runs the child until its input ends, or nothing has used it for a minute.
 #[must_use]
 pub fn run_child() -> ExitCode {
-    let line = std::io::stdin().lines().next().and_then(Result::ok);
-    let settings = line.and_then(|line| serde_json::from_str(&line).ok());
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let (Some(settings), Ok(runtime)) = (settings, runtime) else { return ExitCode::FAILURE };
+    match read_settings_and_serve() {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => {
+            // The daemon logs this line.
+            let _ = writeln!(std::io::stderr(), "{error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+/// Why the child could not serve. The settings hold secrets, so no variant quotes them.
+#[derive(Debug, thiserror::Error)]
+enum ServeError {
+    #[error("cannot read the settings: {0}")]
+    Input(io::Error),
+    #[error("the settings are from another version")]
+    Settings,
+    #[error("cannot start a runtime: {0}")]
+    Runtime(io::Error),
+    #[error("the proxy is invalid")]
+    Proxy,
+    #[error("cannot open a UDP socket: {0}")]
+    Bind(iroh::endpoint::BindError),
+    #[error("the route has no valid endpoint")]
+    Route,
+    #[error("cannot listen on loopback: {0}")]
+    Listen(io::Error),
+}
+
+fn read_settings_and_serve() -> Result<(), ServeError> {
+    let mut line = String::new();
+    std::io::stdin().read_line(&mut line).map_err(ServeError::Input)?;
+    let settings = serde_json::from_str(&line).or(Err(ServeError::Settings))?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(ServeError::Runtime)?;
 
     let outcome = runtime.block_on(serve(settings));
     runtime.shutdown_background();
-    outcome.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+    outcome
 }
 
-async fn serve(settings: ChildSettings) -> Option<()> {
+async fn serve(settings: ChildSettings) -> Result<(), ServeError> {
     let route = &settings.target.route;
     let servers = RendezvousServers::new(
         &route.rendezvous,
         settings.target.token.clone(),
         settings.network.clone(),
     );
-    let endpoint = endpoint::builder(&servers)?.bind().await.ok()?;
+    let builder = endpoint::builder(&servers).ok_or(ServeError::Proxy)?;
+    let endpoint = builder.bind().await.map_err(ServeError::Bind)?;
     // The host is at one of the servers, so naming them all takes the place of a lookup.
     let host = EndpointAddr::from_parts(
-        EndpointId::from_bytes(&route.endpoint).ok()?,
+        EndpointId::from_bytes(&route.endpoint).or(Err(ServeError::Route))?,
         servers.urls.iter().cloned().map(TransportAddr::Relay),
     );
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.ok()?;
-    print_line(&listener.local_addr().ok()?.port());
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.map_err(ServeError::Listen)?;
+    print_line(&listener.local_addr().map_err(ServeError::Listen)?.port());
 
     let dialler = Arc::new(Dialler {
         settings,
@@ -109,7 +144,7 @@ async fn serve(settings: ChildSettings) -> Option<()> {
     }
     drop(listener);
     let _ = timeout(CLOSE_TIME, dialler.endpoint.close()).await;
-    Some(())
+    Ok(())
 }
 
 struct Dialler {

@@ -7,12 +7,15 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
+use messaging_core::peer_text::one_line;
 use messaging_core::random;
 use messaging_core::route::RoutePath;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::network::NetworkVariables;
 use messaging_runtime::program;
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::io::{
+    AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteExt as _, BufReader,
+};
 use tokio::net::TcpStream;
 use tokio::process::Command;
 use tokio::sync::{Mutex, oneshot, watch};
@@ -25,6 +28,19 @@ use crate::stream::{TunnelError, TunnelTarget};
 const FAILING_TIME: Duration = Duration::from_secs(300);
 /// How much longer than its own timeout a child may take to answer.
 const GRACE: Duration = Duration::from_secs(2);
+/// How much of a child's standard error is logged.
+const CAUSE_BYTES: u64 = 500;
+
+/// Why no child runs.
+#[derive(Debug, thiserror::Error)]
+enum StartError {
+    #[error("cannot start the child: {0}")]
+    Spawn(io::Error),
+    #[error("the child ended at its start: {0}")]
+    Ended(String),
+    #[error("the child did not start in time")]
+    Timeout,
+}
 
 /// A device's way to its relay's host. It starts nothing until a route is selected and used. Clones share one child.
 #[derive(Clone, Debug, Default)]
@@ -114,7 +130,14 @@ impl MemberTunnel {
         let began = Instant::now();
         let outcome = match timeout(OPEN_TIME + GRACE, request).await {
             Ok(Ok((answer, socket))) => TunnelError::check(answer).map(|()| socket),
-            _ => Err(TunnelError::ChildFailed),
+            Ok(Err(cause)) => {
+                tracing::warn!(event = "tunnel.failed", %cause);
+                Err(TunnelError::ChildFailed)
+            }
+            Err(_) => {
+                tracing::warn!(event = "tunnel.failed", cause = "the child does not answer");
+                Err(TunnelError::ChildFailed)
+            }
         };
 
         let error = outcome.as_ref().err().copied();
@@ -130,34 +153,47 @@ impl MemberTunnel {
             return None;
         }
         if state.child.as_ref().is_none_or(|child| child.keep.is_closed()) {
-            state.child = timeout(OPEN_TIME, self.start_child(target)).await.ok().flatten();
+            let started = timeout(OPEN_TIME, self.start_child(target)).await;
+            state.child = match started.unwrap_or(Err(StartError::Timeout)) {
+                Ok(child) => Some(child),
+                Err(cause) => {
+                    tracing::warn!(event = "tunnel.failed", %cause);
+                    None
+                }
+            };
         }
         state.child.as_ref().map(|child| (child.port, child.password))
     }
 
-    async fn start_child(&self, target: &TunnelTarget) -> Option<RunningChild> {
-        let own_program = program::this_program().ok()?;
+    async fn start_child(&self, target: &TunnelTarget) -> Result<RunningChild, StartError> {
+        let own_program = program::this_program().map_err(StartError::Spawn)?;
         let mut command =
             Command::from(program::named(own_program.get_program().as_ref(), "messaging"));
         command
             .arg(CHILD_ARGUMENT)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null());
-        let mut process = command.kill_on_drop(true).spawn().ok()?;
+            .stderr(Stdio::piped());
+        let mut process = command.kill_on_drop(true).spawn().map_err(StartError::Spawn)?;
 
         // The settings hold secrets, which other users could read in arguments.
         let password = random::bytes(&mut SystemRandom);
         let settings =
             ChildSettings { target: target.clone(), network: self.network.clone(), password };
-        process
-            .stdin
-            .as_mut()?
-            .write_all(format!("{}\n", serde_json::json!(settings)).as_bytes())
-            .await
-            .ok()?;
-        let mut lines = BufReader::new(process.stdout.take()?).lines();
-        let port = lines.next_line().await.ok()??.parse().ok()?;
+        let (Some(input), Some(output), Some(errors)) =
+            (process.stdin.as_mut(), process.stdout.take(), process.stderr.take())
+        else {
+            return Err(StartError::Spawn(io::ErrorKind::BrokenPipe.into()));
+        };
+        let mut lines = BufReader::new(output).lines();
+        let exchange = async {
+            input.write_all(format!("{}\n", serde_json::json!(settings)).as_bytes()).await?;
+            lines.next_line().await
+        };
+        let first_line = exchange.await.ok().flatten();
+        let Some(port) = first_line.and_then(|line| line.parse().ok()) else {
+            return Err(StartError::Ended(read_cause(errors).await));
+        };
 
         let (keep, dropped) = oneshot::channel();
         let path = self.path.clone();
@@ -165,6 +201,10 @@ impl MemberTunnel {
             let follow_paths = async {
                 while let Ok(Some(line)) = lines.next_line().await {
                     path.send_replace(serde_json::from_str(&line).ok());
+                }
+                let cause = read_cause(errors).await;
+                if !cause.is_empty() {
+                    tracing::warn!(event = "tunnel.failed", %cause);
                 }
             };
             tokio::select! {
@@ -175,6 +215,14 @@ impl MemberTunnel {
             // Waiting closes the child's input. Dropping it then kills a child that hangs.
             let _ = timeout(CLOSE_TIME + GRACE, process.wait()).await;
         });
-        Some(RunningChild { port, password, has_connected: false, failing_since: None, keep })
+        Ok(RunningChild { port, password, has_connected: false, failing_since: None, keep })
     }
+}
+
+/// Reads the start of what an ended child has written to its standard error.
+async fn read_cause(errors: impl AsyncRead + Unpin) -> String {
+    let mut bytes = Vec::new();
+    // What was read before a failure is still the best explanation.
+    let _ = errors.take(CAUSE_BYTES).read_to_end(&mut bytes).await;
+    one_line(&String::from_utf8_lossy(&bytes), bytes.len()).trim().to_owned()
 }

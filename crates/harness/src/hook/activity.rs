@@ -142,7 +142,7 @@ impl HookHandler<'_> {
     }
 
     fn connect_briefly(&self) -> Option<Blocking> {
-        Blocking::connect(self.place, Socket::Agent, Instant::now() + BEFORE_TOOL).ok()
+        super::connect(self.place, Instant::now() + BEFORE_TOOL)
     }
 
     /// Describes the event, if it changes what the agent is doing.
@@ -272,8 +272,7 @@ impl HookHandler<'_> {
         let mut approval_request =
             self.approval_request(session_file, self.event.call.as_ref()?, Some(guard))?;
         approval_request.denied_for = Some(guard.sender.clone());
-        let mut daemon =
-            Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok()?;
+        let mut daemon = super::connect(self.place, Instant::now() + CALLS)?;
         daemon.call::<ApprovalAsk>(&approval_request).ok()
     }
 
@@ -336,7 +335,7 @@ impl HookHandler<'_> {
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
     fn wait_for_decision(&self, mut ask: latest::AskApproval) -> Option<latest::Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
-        let connect = || Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok();
+        let connect = || super::connect(self.place, Instant::now() + CALLS);
         let mut daemon = connect()?;
         loop {
             daemon.set_deadline(until);

@@ -89,15 +89,9 @@ pub(crate) fn end_turn(
     };
     let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
     hook.record_facts(session_file);
-    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS);
+    let daemon = super::connect(place, Instant::now() + CALLS);
     let wait = StopHookWait { until: Instant::now(), since: Some(since) };
-    hook.update_turn_and_show_news(
-        daemon.ok(),
-        session_file,
-        &wait,
-        &mut |_| false,
-        &mut SystemRandom,
-    );
+    hook.update_turn_and_show_news(daemon, session_file, &wait, &mut |_| false, &mut SystemRandom);
 }
 
 /// Frees the session file of a shared server's closed conversation, and notifies the daemon.
@@ -141,7 +135,7 @@ pub(crate) fn report_conversation(
         conversation: Printable::parse(conversation).ok(),
         ..session_file.record.registration(SessionState::Idle)?
     };
-    let mut daemon = Blocking::connect(place, Socket::Agent, deadline).ok()?;
+    let mut daemon = super::connect(place, deadline)?;
     facts.set_name(&daemon.call::<SessionRegister>(&registration.into()).ok()?.name);
     Some(())
 }
@@ -158,7 +152,7 @@ pub(crate) fn claim_address(
     let mut registration = latest::Register::from(session_file.record.registration(state)?);
     registration.opens = Some(Printable::parse(conversation).ok()?);
 
-    let mut daemon = Blocking::connect(place, Socket::Agent, deadline).ok()?;
+    let mut daemon = super::connect(place, deadline)?;
     let name = daemon.call::<SessionRegister>(&registration).ok()?.name;
     SessionFacts::of(place, &session_file.record).set_name(&name);
     Some(())
@@ -179,7 +173,7 @@ fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<
 
 /// Returns the name that the daemon gave a session file's session.
 pub(crate) fn session_name(place: &Place, session_file: &LoadedSessionFile) -> Option<SessionName> {
-    let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALLS).ok()?;
+    let mut daemon = super::connect(place, Instant::now() + CALLS)?;
     let register_params = session_file
         .record
         .registration(session_state(read_unlocked(&session_file.shown).turn.is_running()))?;

@@ -269,8 +269,7 @@ fn report_exposure(
     exposure: Option<Exposure>,
 ) -> Option<Vec<PersonId>> {
     // A frozen daemon must leave the hook time to end the guard at the person's prompt.
-    let mut daemon =
-        Blocking::connect(place, Socket::Agent, Instant::now() + super::CONNECT_TIMEOUT).ok()?;
+    let mut daemon = super::connect(place, Instant::now() + super::CONNECT_TIMEOUT)?;
     daemon.set_deadline(Instant::now() + CALLS / 2);
     let report = ReportExposure::new(session_file.record.key.clone(), exposure);
     Some(daemon.call::<GuardExposure>(&report).ok()?.approved)

@@ -57,7 +57,7 @@ impl HookHandler<'_> {
 
     /// Lists the senders of the newest mail that needs a guard. Returns `None` if the daemon does not say.
     fn guarded_senders(&self, file: &LoadedSessionFile) -> Option<Vec<GuardedSender>> {
-        let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS).ok()?;
+        let daemon = super::connect(self.place, Instant::now() + CALLS)?;
         let register_params = self.registration(file, SessionState::Busy)?;
         let mut session = HookDaemonSession::open(daemon, file, &register_params.into())?;
 

@@ -378,8 +378,8 @@ impl HookHandler<'_> {
     ) {
         let mut session = None;
         while self.wait_for_worker_news(&mut session, session_file, wait) {
-            let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
-            match self.update_turn_and_show_news(daemon.ok(), session_file, wait, print, rng) {
+            let daemon = super::connect(self.place, Instant::now() + CALLS);
+            match self.update_turn_and_show_news(daemon, session_file, wait, print, rng) {
                 Some(HookNextStep::Done | HookNextStep::Wakes) => return,
                 None if wait.time_left().is_zero() => return,
                 // The agent's own `workers wait` consumed the news, or the daemon disconnected.
@@ -401,9 +401,9 @@ impl HookHandler<'_> {
         let mut last_answer_at = Instant::now();
         let mut last_reconnect_at = Instant::now();
         let connect = || {
-            let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
+            let daemon = super::connect(self.place, Instant::now() + CALLS);
             HookDaemonSession::open(
-                daemon.ok()?,
+                daemon?,
                 session_file,
                 &self.registration(session_file, SessionState::Busy)?.into(),
             )

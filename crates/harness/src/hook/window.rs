@@ -31,7 +31,7 @@ impl HookHandler<'_> {
         print: HookPrintFn<'_>,
     ) -> Option<()> {
         let deadline = Instant::now() + CALLS;
-        let daemon = Blocking::connect(self.place, Socket::Agent, deadline).ok();
+        let daemon = super::connect(self.place, deadline);
         let lines =
             daemon.zip(session_file).map(|(mut daemon, file)| window_line::take(&mut daemon, file));
         let text = lines.unwrap_or_default().join("\n");
@@ -102,8 +102,9 @@ impl HookHandler<'_> {
     pub(super) fn confirm_form(&self, session_file: &LoadedSessionFile, page: &form::PageAnswer) {
         let mut answer = AnswerForm::new(session_file.record.key.clone(), page.token, page.choice);
         answer.text.clone_from(&page.text);
-        let daemon = Blocking::connect(self.place, Socket::Agent, Instant::now() + CALLS);
-        let _ = daemon.and_then(|mut daemon| daemon.call::<FormConfirm>(&answer));
+        if let Some(mut daemon) = super::connect(self.place, Instant::now() + CALLS) {
+            let _ = daemon.call::<FormConfirm>(&answer);
+        }
     }
 }
 

@@ -12,6 +12,7 @@ const HEAD: &str = "\
 The log has one JSON object per line: `ts` (milliseconds), `level`, `event`, and the event's fields. `error` marks a bug or a
 state that the daemon cannot recover from by itself, and `warn` marks something to investigate. Set the level with `log.level`
 in `config.json`, or with `MESSAGING_LOG`. The log never contains a message body, a key, a ticket, a token or a peer's text.
+Besides the events below, the warning `tunnel.failed` gives the `cause` when the process that connects to a hosted relay fails.
 
 | Event | Level |
 |---|---|

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_ipc::answer::{QueuedAnswer, ReplyToRequest};
 use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
@@ -15,7 +15,7 @@ use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
 use messaging_ipc::params::group::Resolve;
-use messaging_ipc::params::inbox::{Ack, AckStage};
+use messaging_ipc::params::inbox::{Ack, AckStage, GetItem};
 use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
@@ -24,7 +24,7 @@ use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target
 use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
-use crate::overview::call_if_supported;
+use crate::overview::{MAILBOX, call_if_supported};
 use crate::permission;
 use crate::team_repair::describe_silent_host;
 use crate::wording::{self, count_with_noun};
@@ -231,9 +231,19 @@ pub async fn send(
             Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
         &MessageDestination::Answer(id) => {
-            let text = check_limit(Str::new(text), "an answer has 1 to 32,000 characters")?;
-            let queued = client.call::<call::RequestReply>(&ReplyToRequest::new(id, text)).await?;
-            Ok(describe_queued_answer(client, &queued).await)
+            let answer = check_limit(Str::new(text), "an answer has 1 to 32,000 characters")?;
+            let refusal =
+                match client.call::<call::RequestReply>(&ReplyToRequest::new(id, answer)).await {
+                    Ok(queued) => return Ok(describe_queued_answer(client, &queued).await),
+                    Err(error) if error.code() == Code::Forbidden => error,
+                    Err(error) => return Err(error.into()),
+                };
+
+            // The daemon does not know that a person types here, as in `demo --ui`. It still allows what
+            // `messaging allow` and `messaging reply` do for a question to the person's own mailbox.
+            let asker = allow_into_mailbox(client, mailbox, id).await.ok_or(refusal)?;
+            let send = msg::Send { reply_to: Some(id), ..build_send(asker.as_str(), key).await? };
+            Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
         MessageDestination::Task(address) => {
             let send =
@@ -259,6 +269,24 @@ pub async fn send(
             Ok(format!("Sent to {}.", count_with_noun(members.len() as u64, "agent")))
         }
     }
+}
+
+/// Lets a question that is for this mailbox in, and returns its sender. Returns `None` for any other request, or if the daemon refuses.
+async fn allow_into_mailbox(
+    client: &Client,
+    mailbox: &Register,
+    id: Ulid,
+) -> Option<SessionAddress> {
+    let waiting = client.call::<call::RequestList>(&latest::ListRequests::default()).await.ok()?;
+    let is_held_for_mailbox = |request: &latest::RequestView| matches!(request, latest::RequestView::Message(held) if held.id == id && held.to.as_str() == MAILBOX);
+    if waiting.requests.iter().any(is_held_for_mailbox) {
+        let allow = AnswerRequest { id, answer: Answer::Once, all: false };
+        client.call::<call::RequestAnswer>(&allow.into()).await.ok()?;
+    }
+
+    let key = register_mailbox(client, mailbox).await.ok()?;
+    let entry = client.call::<call::InboxGet>(&GetItem { key, id, message: false }).await.ok()?;
+    entry.item.from.address
 }
 
 /// Says whether an answer is on its way.

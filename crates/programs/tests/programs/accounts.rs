@@ -338,7 +338,7 @@ fn device_is_approved_after_its_digits_are_typed() {
         assert!(asked.contains(SAS) && asked.contains("phone"), "{screen}");
         assert!(asked.contains("another of your devices has this label"), "{screen}");
         assert_eq!(status, Some(exit), "{screen}");
-        assert!(screen.contains(said), "{screen}");
+        assert!(screen.split_whitespace().collect::<Vec<_>>().join(" ").contains(said), "{screen}");
     }
     let fingerprint = messaging_core::keys::fingerprint(&PHONE.parse().unwrap());
     let ran = fed(approving.home(), format!("{LINK}\n{SAS}\n").as_bytes(), &["approve"]);

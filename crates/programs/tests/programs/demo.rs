@@ -171,7 +171,11 @@ fn demo_with_an_empty_tmpdir_writes_nothing_to_the_current_folder() {
 fn interrupted(signal: Signal, after: &str) -> (Option<i32>, Vec<PathBuf>, Vec<String>) {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let mut command = clean(&messaging());
-    command.env("TMPDIR", folder.path()).arg("demo").stdout(Stdio::piped()).stderr(Stdio::null());
+    command
+        .env("TMPDIR", folder.path())
+        .args(["demo", "--agents"])
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
     let mut child = command.spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     assert!(lines.any(|line| line.unwrap().contains(after)), "it ended before {after}");

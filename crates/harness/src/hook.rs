@@ -53,8 +53,9 @@ use crate::note::HookNoteLimits;
 use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
+use crate::table::codex;
 use crate::turn::AgentTurnState;
-use crate::{codex, window_line};
+use crate::window_line;
 
 /// How long a daemon has to accept a hook's connection.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(150);
@@ -365,7 +366,7 @@ impl HookHandler<'_> {
     /// Whether this is a run of `codex exec`. Another harness's transcript would be read to its end.
     fn is_codex_exec(&self) -> bool {
         self.harness == Harness::Codex
-            && self.event.transcript.as_deref().is_some_and(codex::is_headless)
+            && self.event.transcript.as_deref().is_some_and(codex::inspect::is_headless)
     }
 
     /// Whether a waiter will run once this turn has ended, without the model's help.

@@ -24,7 +24,6 @@
 pub mod approval;
 pub mod attach;
 pub mod caller;
-mod codex;
 pub mod collision;
 pub mod folder;
 pub mod form;

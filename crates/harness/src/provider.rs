@@ -3,8 +3,6 @@
 
 mod account;
 pub mod aws;
-pub mod claude_code;
-pub mod codex;
 pub mod window;
 
 use std::collections::BTreeMap;
@@ -38,7 +36,12 @@ pub struct ProviderRoute {
 }
 
 impl ProviderRoute {
-    fn new(name: &str, urls: &[String], region: Option<&str>, account: &[Option<&str>]) -> Self {
+    pub(crate) fn new(
+        name: &str,
+        urls: &[String],
+        region: Option<&str>,
+        account: &[Option<&str>],
+    ) -> Self {
         let urls: Vec<_> = urls.iter().map(|url| url.trim_end_matches('/')).collect();
         Self {
             host: urls.iter().map(|url| host_of(url)).collect::<Vec<_>>().join(" and "),
@@ -82,7 +85,7 @@ impl From<ProviderError> for std::io::Error {
 }
 
 impl ProviderError {
-    fn syntax(file: &Path) -> Self {
+    pub(crate) fn syntax(file: &Path) -> Self {
         Self::Unreadable(file.to_owned(), "invalid syntax".into())
     }
 }
@@ -120,12 +123,12 @@ pub fn own_variables() -> Variables {
 }
 
 /// Returns a variable's value, unless it is empty.
-fn value_of<'a>(variables: &'a Variables, name: &str) -> Option<&'a str> {
+pub(crate) fn value_of<'a>(variables: &'a Variables, name: &str) -> Option<&'a str> {
     variables.get(name).map(|value| value.trim()).filter(|value| !value.is_empty())
 }
 
 /// Fails if one of these variables is set, and not switched off.
-fn refuse_variables<'a>(
+pub(crate) fn refuse_variables<'a>(
     variables: &Variables,
     names: impl IntoIterator<Item = &'a str>,
 ) -> Result<(), ProviderError> {
@@ -139,14 +142,18 @@ fn refuse_variables<'a>(
 }
 
 /// Returns the path that a variable names, or else `usual` in the home folder.
-fn settings_path(variables: &Variables, name: &str, usual: &str) -> Result<PathBuf, ProviderError> {
+pub(crate) fn settings_path(
+    variables: &Variables,
+    name: &str,
+    usual: &str,
+) -> Result<PathBuf, ProviderError> {
     let path_of = |name| value_of(variables, name).map(PathBuf::from);
     let path = path_of(name).or_else(|| Some(path_of(HOME)?.join(usual)));
     path.and_then(|path| std::path::absolute(path).ok()).ok_or(ProviderError::Unset(HOME))
 }
 
 /// Lists a flag's values, whether they follow it or are joined to it.
-fn flag_values<'a>(
+pub(crate) fn flag_values<'a>(
     arguments: &'a [String],
     short: &str,
     long: &str,
@@ -159,11 +166,11 @@ fn flag_values<'a>(
     })
 }
 
-fn managed_file(harness: Harness) -> Option<PathBuf> {
+pub(crate) fn managed_file(harness: Harness) -> Option<PathBuf> {
     Some(harness.row().managed?.path(&UserSettingsDirs::of_this_process()))
 }
 
-fn host_of(url: &str) -> &str {
+pub(crate) fn host_of(url: &str) -> &str {
     let address = url.split_once("://").map_or(url, |(_, address)| address);
     let authority = address.split(['/', '\\', '?', '#']).next().unwrap_or_default();
     authority.rsplit('@').next().unwrap_or_default()

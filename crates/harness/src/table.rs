@@ -48,7 +48,7 @@ macro_rules! harnesses {
 }
 
 mod acp;
-pub(crate) mod claude_code;
+pub mod claude_code;
 pub mod codex;
 mod copilot;
 mod cursor;

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::codex;
 use crate::input::{Harness, HookEvent, HookEventKind};
+use crate::table::codex;
 
 /// The state of a conversation's current turn.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -201,7 +201,7 @@ impl AgentTurnState {
             event
                 .transcript
                 .as_ref()
-                .is_some_and(|path| codex::was_model_called_since(path, length))
+                .is_some_and(|path| codex::inspect::was_model_called_since(path, length))
         };
         match self.sealed.take() {
             Some(mark) if self.sealed_at.is_none_or(is_new_request) => {

@@ -20,13 +20,14 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::json;
 
 use self::waiting::{WakeReason, wait};
+use crate::hook;
 use crate::hook::direct;
 use crate::hook_state::{HookState, LockedHookState, read_unlocked};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::note::NUDGE;
 use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
-use crate::{codex, hook};
+use crate::table::codex;
 
 /// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);

@@ -8,10 +8,10 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_runtime::ancestry::{self, ProcessIdentity};
 
-use crate::codex;
 use crate::hook::direct;
 use crate::hook_state::{HookState, read_unlocked};
 use crate::session_file::{LoadedSessionFile, SessionFile};
+use crate::table::codex;
 use crate::table::{Harness, WakeMethod};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
@@ -102,7 +102,7 @@ fn watch_unreported_turn_ends(
 
             let needs_waiter = wake
                 && harness.row().wake == Some(WakeMethod::Queue)
-                && turn.transcript().is_some_and(|(path, _)| !codex::is_headless(path));
+                && turn.transcript().is_some_and(|(path, _)| !codex::inspect::is_headless(path));
             direct::end_turn(harness, place, &session_file, &conversation, turn, turn_end);
             // Otherwise the stop hook starts this waiter.
             if needs_waiter {
@@ -153,7 +153,7 @@ fn watch_windows(
         } else if wake
             && waiter.is_none()
             && let Some(conversation) = codex::waiter::shown_conversation(session_file)
-            && !codex::was_loaded_before(&conversation, closed_at)
+            && !codex::inspect::was_loaded_before(&conversation, closed_at)
         {
             direct::claim_address(place, &conversation, session_file);
             let home_location = place.clone();

@@ -119,7 +119,7 @@ impl RunnerSettings {
     pub fn route(&self) -> Result<ProviderRoute, ShareError> {
         Ok(match self.harness {
             ShareHarness::ClaudeCode => {
-                messaging_harness::provider::claude_code::route(&self.provider.variables)?
+                messaging_harness::table::claude_code::provider::route(&self.provider.variables)?
             }
             ShareHarness::Codex => codex::provider::route(&self.provider)?,
         })

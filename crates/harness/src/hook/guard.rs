@@ -19,9 +19,10 @@ use crate::guard::text;
 use crate::guard::worker_result::FrozenResultFile;
 use crate::hook_state::{HookState, read_unlocked};
 use crate::input::{HookEventKind, UNANNOUNCED_COMMAND};
+use crate::note;
 use crate::session_file::LoadedSessionFile;
 use crate::table::Harness;
-use crate::{codex, note};
+use crate::table::codex;
 
 /// The start of the prompt with the person's choice for Codex's `request_user_input_async`.
 const CHOICE_TAG: &str = "<send_user_message_question_reply";
@@ -251,7 +252,7 @@ impl HookHandler<'_> {
             return true;
         };
         let is_new_turn = matches!(self.event.kind, HookEventKind::Prompt(_));
-        let has_no_script = |path| codex::have_scripts_ended(path, guard.transcript_start);
+        let has_no_script = |path| codex::inspect::have_scripts_ended(path, guard.transcript_start);
         (is_new_turn || self.event.transcript.as_deref().is_some_and(has_no_script))
             && files.forget_id(conversation, turn).is_ok()
     }

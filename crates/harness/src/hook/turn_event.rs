@@ -24,8 +24,9 @@ use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_facts::SessionFacts;
 use crate::session_file::LoadedSessionFile;
+use crate::table::codex;
 use crate::turn::{HookTurnStep, NewsDeliveryProof};
-use crate::{approval, codex, provider, wake};
+use crate::{approval, provider, wake};
 
 impl HookHandler<'_> {
     /// Updates the turn state, and shows the agent its news.

@@ -15,7 +15,8 @@ use crate::hook_state::LockedHookState;
 use crate::input::HookEventKind;
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
-use crate::{codex, form, window_line};
+use crate::table::codex;
+use crate::{form, window_line};
 
 impl HookHandler<'_> {
     /// Returns the builder of the output that blocks this event, if it is a prompt that only brings a line.

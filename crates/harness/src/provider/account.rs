@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use messaging_core::b64;
 use serde_json::{Value, json};
 
-use super::claude_code::{self, ClaudeSettings};
-use super::codex::{self, CodexSettings};
 use super::{SettingsReader, Variables, aws, value_of};
 use crate::session_file::short_hash;
+use crate::table::claude_code::provider::{self as claude_code, ClaudeSettings};
+use crate::table::codex::provider::{self as codex, CodexSettings};
 
 /// The length of an AWS key's id, and of the start that the keys of one account share.
 const AWS_KEY_BYTES: usize = 20;

@@ -7,7 +7,7 @@ use super::{ProviderError, SettingsReader, Variables, refuse_variables, settings
 
 /// The variable that wins over the files.
 pub const REGION: &str = "AWS_REGION";
-pub(super) const PROFILE: &str = "AWS_PROFILE";
+pub(crate) const PROFILE: &str = "AWS_PROFILE";
 
 /// The variables and the settings of a profile that replace a region's usual host.
 const ENDPOINT_VARIABLES: [&str; 4] = [
@@ -28,14 +28,14 @@ pub fn files(variables: &Variables) -> Result<[(&'static str, PathBuf); 2], Prov
     ])
 }
 
-pub(super) fn region(variables: &Variables) -> Option<&str> {
+pub(crate) fn region(variables: &Variables) -> Option<&str> {
     value_of(variables, REGION).or(value_of(variables, "AWS_DEFAULT_REGION"))
 }
 
 /// Copies the profile's region into the variables, unless they have one.
 ///
 /// Errors: AWS's settings name another host, and the harness has no address of its own.
-pub(super) fn add_region(
+pub(crate) fn add_region(
     variables: &mut Variables,
     has_base_url: bool,
     reader: SettingsReader<'_>,

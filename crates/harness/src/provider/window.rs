@@ -17,13 +17,13 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::claude_code::{self, ClaudeSettings};
-use super::codex::{self, CodexSettings};
 use super::{ProviderRoute, SettingsReader, Variables, account, own_variables};
 use crate::folder;
 use crate::hook_state::read_unlocked;
 use crate::session_file::{LoadedSessionFile, SessionFile};
 use crate::table::Harness;
+use crate::table::claude_code::provider::{self as claude_code, ClaudeSettings};
+use crate::table::codex::provider::{self as codex, CodexSettings};
 
 /// The folder in the home's `harness` with one record for each agent's name.
 const RECORDS_FOLDER: &str = "providers";

@@ -15,9 +15,9 @@ use super::{
     LoadedSessionFile, MAX_SESSION_FILES, SessionFile, SessionFileRecord, fresh_key,
     is_path_available, list_file_names, lock, parse_name, path_of, remove,
 };
-use crate::codex;
 use crate::hook_state::{HookState, LockedHookState, read_unlocked};
 use crate::input::Harness;
+use crate::table::codex;
 
 /// How long to wait for a hook that is still running for the session file's previous conversation.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
@@ -98,7 +98,8 @@ fn has_one_window(session_file: &LoadedSessionFile) -> bool {
     let is_codex = session_file.record.agent.as_str() == Harness::Codex.name()
         && !session_file.record.is_worker;
     let host_and_cwd = session_file.host().zip(session_file.record.cwd.as_deref());
-    is_codex && host_and_cwd.is_some_and(|(host, cwd)| codex::count_windows(host, cwd) == 1)
+    is_codex
+        && host_and_cwd.is_some_and(|(host, cwd)| codex::inspect::count_windows(host, cwd) == 1)
 }
 
 fn add_session_file(first: &LoadedSessionFile) -> Option<LoadedSessionFile> {

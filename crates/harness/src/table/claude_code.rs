@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients"
 
 pub(super) mod events;
+pub mod provider;
 pub(crate) mod settings;
 
 use std::path::{Path, PathBuf};

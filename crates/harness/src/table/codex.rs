@@ -1,8 +1,12 @@
 //! Codex.
 //! Spec: §11 "Clients"
 
+mod app_server;
 mod events;
+pub(crate) mod inspect;
+pub mod provider;
 mod sandbox;
+pub(crate) mod waiter;
 
 use std::path::PathBuf;
 
@@ -76,7 +80,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         shares_server: true,
         keeps_interrupted_text: true,
         runs_scripts: true,
-        silent_end: Some(|_, turn| crate::codex::turn_failure(turn)),
+        silent_end: Some(|_, turn| inspect::turn_failure(turn)),
         ..HarnessHookSpec::NONE
     },
     wake: Some(WakeMethod::Queue),

@@ -1,10 +1,10 @@
 //! Extracts the provider, sign-in and model from the owner's setup of Claude Code.
 //! Spec: §11 "Shares"
 
-use messaging_harness::provider::claude_code::{
-    self, API_KEY, CLOUDS, ClaudeCloud, ClaudeSettings, HEADERS,
-};
 use messaging_harness::provider::{ProviderError, SettingsReader};
+use messaging_harness::table::claude_code::provider::{
+    self as claude_code, API_KEY, CLOUDS, ClaudeCloud, ClaudeSettings, HEADERS,
+};
 use serde_json::json;
 
 use crate::ShareError;

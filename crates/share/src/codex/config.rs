@@ -3,7 +3,7 @@
 
 use std::process::Command;
 
-use messaging_harness::provider::codex::is_bedrock;
+use messaging_harness::table::codex::provider::is_bedrock;
 use messaging_runtime::files::IoResultExt as _;
 use serde_json::{Value, json};
 use toml_edit::{Array, DocumentMut, Item, value};

@@ -6,7 +6,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::{Duration, Instant};
 
-use messaging_harness::provider::codex::{DEFAULT_PROVIDER, is_bedrock};
+use messaging_harness::table::codex::provider::{DEFAULT_PROVIDER, is_bedrock};
 use messaging_runtime::group;
 use serde_json::Value;
 use toml_edit::{DocumentMut, InlineTable, value};

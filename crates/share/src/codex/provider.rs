@@ -3,8 +3,10 @@
 
 use std::process::Command;
 
-use messaging_harness::provider::codex::{API_KEY, CodexSettings, DEFAULT_PROVIDER, is_bedrock};
 use messaging_harness::provider::{ProviderError, ProviderRoute, SettingsReader, aws};
+use messaging_harness::table::codex::provider::{
+    API_KEY, CodexSettings, DEFAULT_PROVIDER, is_bedrock,
+};
 use toml_edit::{DocumentMut, InlineTable, Item, Value, value};
 
 use crate::ShareError;
@@ -31,7 +33,7 @@ pub(crate) fn capture(
 ) -> Result<(ProviderSettings, Option<String>), ShareError> {
     let owner = CodexSettings::read(environment, &[], reader)?;
     let model = owner.text("model").map(str::to_owned);
-    let folder = messaging_harness::provider::codex::folder(environment)?;
+    let folder = messaging_harness::table::codex::provider::folder(environment)?;
     refuse_unsupported(&owner, key.is_some(), has_model || model.is_some())?;
 
     let id = owner.provider_id();

@@ -1,7 +1,7 @@
 //! Tests that a provider is carried over whole, or refused by name.
 
 use messaging_harness::provider::SettingsReader;
-use messaging_harness::provider::codex::CodexSettings;
+use messaging_harness::table::codex::provider::CodexSettings;
 
 use super::{KEY, OwnerHome};
 use crate::ShareHarness::{self, ClaudeCode, Codex};

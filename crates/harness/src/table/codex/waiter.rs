@@ -15,7 +15,7 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::program;
 
 use super::app_server::{CodexAppServerClient, CodexThread};
-use super::count_windows;
+use super::inspect::count_windows;
 use crate::hook::direct;
 use crate::hook_state::read_unlocked;
 use crate::session_file::LoadedSessionFile;
@@ -106,7 +106,7 @@ fn shows_new_thread(session_file: &LoadedSessionFile) -> bool {
 
 /// Whether a window may have gone on to another conversation, and only the end of the old one can tell.
 fn may_have_left(place: &Place, session_file: &LoadedSessionFile) -> bool {
-    let mut load_times = super::load_times();
+    let mut load_times = super::inspect::load_times();
     let known = read_unlocked(&session_file.shown).conversation;
     let Some(own_time) = known.and_then(|id| load_times.get(&id).copied()) else { return false };
     load_times.retain(|id, at| {
@@ -150,7 +150,7 @@ fn thread_in_window(
     session_file: &LoadedSessionFile,
 ) -> Option<CodexThread> {
     let mut threads = server.list_threads(session_file.record.cwd.as_ref()?)?;
-    let load_times = super::load_times();
+    let load_times = super::inspect::load_times();
     // A conversation without a prompt may have no lock file yet.
     threads.sort_by_key(|thread| load_times.get(&thread.id).map(std::cmp::Reverse));
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::input;
 use serde_json::Value;
 
-use super::{
+use crate::provider::{
     HOME, ProviderError, ProviderRoute, SettingsReader, Variables, aws, flag_values, managed_file,
     refuse_variables, settings_path, value_of,
 };
@@ -29,7 +29,7 @@ pub struct ClaudeCloud {
     /// Patterns for those of a person's own sign-in.
     pub sign_in: &'static [&'static str],
     /// Those that say who signs in without a key, except at AWS.
-    pub(super) identity: &'static [&'static str],
+    pub(crate) identity: &'static [&'static str],
     base_url: &'static str,
     /// The usual host, with `{}` for the location.
     host: &'static str,
@@ -65,7 +65,7 @@ impl ClaudeSettings {
     }
 
     /// Also reads the settings of a window's project and flags. No run may use the result.
-    pub(super) fn of_window(
+    pub(crate) fn of_window(
         variables: &Variables,
         project: &Path,
         arguments: &[String],
@@ -138,7 +138,7 @@ impl ClaudeSettings {
     }
 
     /// Returns the ids of the account that `/login` chose.
-    pub(super) fn signed_in_account(&self) -> Option<Value> {
+    pub(crate) fn signed_in_account(&self) -> Option<Value> {
         let account = edit::get(&self.state, &["oauthAccount"]).ok()??;
         Some(serde_json::json!([account["accountUuid"], account["organizationUuid"]]))
     }
@@ -188,12 +188,12 @@ pub fn route(variables: &Variables) -> Result<ProviderRoute, ProviderError> {
     Ok(ProviderRoute::new(&name, &urls, region, &account))
 }
 
-pub(super) fn folder(variables: &Variables) -> Result<PathBuf, ProviderError> {
+pub(crate) fn folder(variables: &Variables) -> Result<PathBuf, ProviderError> {
     settings_path(variables, FOLDER, ".claude")
 }
 
 /// Adds the region from AWS's files, if the provider is there.
-pub(super) fn add_region(
+pub(crate) fn add_region(
     variables: &mut Variables,
     reader: SettingsReader<'_>,
 ) -> Result<(), ProviderError> {
@@ -205,7 +205,7 @@ pub(super) fn add_region(
 }
 
 impl ClaudeCloud {
-    pub(super) fn is_at_aws(&self) -> bool {
+    pub(crate) fn is_at_aws(&self) -> bool {
         self.location == CloudLocation::Aws
     }
 

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::input;
 use toml_edit::{DocumentMut, InlineTable, Value};
 
-use super::{
+use crate::provider::{
     ProviderError, ProviderRoute, SettingsReader, Variables, aws, flag_values, managed_file,
     refuse_variables, settings_path, value_of,
 };

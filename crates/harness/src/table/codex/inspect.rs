@@ -2,9 +2,6 @@
 //! lack.
 //! Spec: §11 "After-tool delivery"
 
-mod app_server;
-pub(crate) mod waiter;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
@@ -133,7 +130,7 @@ pub(crate) fn count_windows(host: ProcessIdentity, cwd: &Path) -> usize {
     if host.reads_terminal() { 1 } else { ancestry::windows("codex", cwd) }
 }
 
-fn home() -> Option<PathBuf> {
+pub(super) fn home() -> Option<PathBuf> {
     std::env::var_os("CODEX_HOME")
         .map(PathBuf::from)
         .or_else(|| Some(std::env::home_dir()?.join(".codex")))
@@ -145,7 +142,7 @@ pub(crate) fn was_loaded_before(conversation: &str, time: SystemTime) -> bool {
 }
 
 /// Returns when each open conversation was started or resumed. No hook runs then, but Codex creates its lock file anew.
-fn load_times() -> BTreeMap<String, SystemTime> {
+pub(super) fn load_times() -> BTreeMap<String, SystemTime> {
     let entries = home().and_then(|home| home.join("thread-writer-locks").read_dir().ok());
     let load_time = |entry: std::fs::DirEntry| {
         let id = entry.file_name().to_str()?.strip_suffix(".lock")?.to_owned();

@@ -50,7 +50,8 @@ impl CodexThread {
 impl CodexAppServerClient {
     /// Connects to this user's server; `None` if there is none, or it speaks another protocol.
     pub(super) fn connect() -> Option<Self> {
-        let socket = open_socket(&super::home()?).ok_or_log("connect to Codex's server")?;
+        let socket =
+            open_socket(&super::inspect::home()?).ok_or_log("connect to Codex's server")?;
         let mut server = Self { socket, calls: 0 };
         let client =
             json!({"clientInfo": {"name": "messaging", "version": env!("CARGO_PKG_VERSION")}});

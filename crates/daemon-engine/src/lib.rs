@@ -13,7 +13,7 @@
 //! The modules form layers, and use higher ones only by listed exceptions. From the lowest: `store`, [`config`],
 //! [`events`], [`identity`], [`pairing`] and `turn`; `realm`; `clients`; `transport`; `people`;
 //! `agents`; `membership`; `inbound` and `judging`; `process`; `handlers`; `engine`. Each layer's
-//! module documentation says which engine fields it owns, and `crates/xtask/layers.toml` has the
+//! module documentation says which engine fields it owns, and `crates/xtask/layers/daemon-engine.toml` has the
 //! rules and the exceptions.
 #![forbid(unsafe_code)]
 

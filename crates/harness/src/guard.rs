@@ -25,3 +25,6 @@ mod tests;
 pub(crate) mod text;
 pub(crate) mod unjudged;
 pub mod worker_result;
+
+/// What the model is told about a denied call, before the person's reason.
+pub const DENIED: &str = "Your person denied this call.";

@@ -66,8 +66,6 @@ const CALLS: Duration = Duration::from_millis(1_000);
 const END: Duration = Duration::from_millis(1_500);
 /// The most bytes of input that are read.
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
-/// What the model is told about a denied call, before the person's reason.
-pub const DENIED: &str = "Your person denied this call.";
 /// The longest time to wait for workers when the agent's turn ends, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
 

@@ -4,6 +4,8 @@
 //! Each harness defines its own formats, and they change. Input that is not understood yields no
 //! event, and the hook then prints nothing.
 
+pub(crate) mod batch;
+
 use std::io;
 use std::path::PathBuf;
 
@@ -12,11 +14,11 @@ use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::guard::unjudged::{self, FinishedCall};
 pub use crate::table::Harness;
 use crate::table::HookEventTag;
 use crate::tool_input::ToolCall;
-use crate::{approval, form, note, window_line};
+use crate::{approval, form, note};
+pub use batch::FinishedCall;
 
 /// The id of any background command whose end starts a turn without a hook.
 pub(crate) const UNANNOUNCED_COMMAND: &str = "unannounced command";
@@ -69,7 +71,7 @@ impl Harness {
             return Err(unused_event_error());
         }
         let call = has_call.then(|| raw.parse_tool_call(input)).flatten();
-        let batch = if is_batch { unjudged::in_batch(input) } else { Vec::new() };
+        let batch = if is_batch { batch::parse(input) } else { Vec::new() };
         let kind = raw
             .event_kind(known_event.kind, call.as_ref(), &batch, input)
             .ok_or_else(unused_event_error)?;
@@ -401,7 +403,7 @@ pub enum HookEventKind {
 impl HookEventKind {
     /// Whether it is a waiter's prompt that only brings the person a line.
     pub(crate) fn is_line_prompt(&self) -> bool {
-        matches!(self, Self::Prompt(prompt) if window_line::is_prompt(prompt))
+        matches!(self, Self::Prompt(prompt) if note::is_window_prompt(prompt))
     }
 
     /// Whether a person sent the prompt. A harness's own prompts start with a tag or are empty, and

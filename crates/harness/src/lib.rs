@@ -5,20 +5,18 @@
 //! A harness starts an MCP server for an agent, and runs hooks during the agent's work. Both run as
 //! the same person for the same agent, so they share one session with the daemon.
 //!
-//! - [`table`]: the facts about each harness. [`settings`]: its settings files. [`setup`] edits them.
-//! - [`session_file`]: the session's key, which the server writes for the hooks and the agent's shell.
-//!   [`folder`]: where it is stored.
-//! - [`hook`]: handles one hook event. [`input`]: each harness's event format. [`note`]: the text
-//!   for the model. [`hook_state`]: state kept between hooks. [`turn`]: what an event confirms about
-//!   delivery.
-//! - [`wake`] starts a turn in an idle agent; [`watch`] notices what no hook reports; [`workspace`] finds its folder.
-//! - [`caller`]: who runs a command. [`approval`]: which tool calls need the person's approval.
-//!   [`attach`]: which files an agent may attach by path.
-//! - [`transcript`] collects a worker's output, with each harness's reader from the table. `messaging-worker` runs workers.
-//! - [`provider`] works out where a harness sends its requests.
-//! - [`form`] and `window_line` show the person a request in the agent's window.
-//! - [`guard`] limits a turn that serves an untrusted sender.
-//! - [`collision`] finds the uncommitted work of other agents that a tool call would overwrite.
+//! The modules form five layers, which `crates/xtask/layers/harness.toml` lists:
+//!
+//! 0. Files and shells: [`folder`] has a session's files, [`workspace`] finds its checkout, and [`attach`] and [`save`] limit
+//!    which files an agent may send and write.
+//! 1. The [`table`], with one row and one folder for each harness. The rows are written in the types of [`settings`], [`input`],
+//!    [`turn`], [`transcript`] and [`provider`]. [`session_file`] has the session's key, which the server writes for the hooks and
+//!    the agent's shell, and [`hook_state`] what is kept between hooks. [`note`] writes the text for the model, and [`form`] that
+//!    for the person. [`caller`] tells who runs a command, and [`approval`] which tool calls need the person.
+//! 2. [`setup`] edits the harnesses' settings. [`collision`] finds other agents' uncommitted work that a call would overwrite.
+//! 3. The [`guard`] limits a turn that serves an untrusted sender.
+//! 4. The processes beside an agent: [`hook`] handles one event, [`wake`] starts a turn in an idle agent, and [`watch`] notices
+//!    what no hook reports.
 #![forbid(unsafe_code)]
 
 pub mod approval;

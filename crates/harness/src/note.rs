@@ -20,6 +20,7 @@ pub use introduction::introduction;
 pub(crate) use introduction::{explain_person_key, start_waiter};
 use long::{FullMessagesById, LongNewsEntry};
 pub use prompts::{NUDGE, is_own_work};
+pub(crate) use prompts::{WINDOW_PROMPT, is_window_prompt};
 pub(crate) use prompts::{is_bare_wake, is_program_prompt, is_pushed_note};
 use row::{HookNoteRow, approved_line, build_row};
 

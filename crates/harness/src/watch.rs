@@ -4,8 +4,7 @@
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
-use messaging_client::blocking::Blocking;
-use messaging_client::{Place, Socket};
+use messaging_client::Place;
 use messaging_runtime::ancestry::{self, ProcessIdentity};
 
 use crate::hook::direct;

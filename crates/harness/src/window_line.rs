@@ -1,7 +1,7 @@
 //! Gets a line into an idle window without calling the model.
 //! Spec: §11 "Requests in the window"
 //!
-//! The waiter sends [`PROMPT`], and the prompt hook blocks it with the line as its reason.
+//! The waiter sends `WINDOW_PROMPT`, and the prompt hook blocks it with the line as its reason.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -16,24 +16,9 @@ use crate::settings::{SetupScope, UserSettingsDirs};
 use crate::setup::InstalledHarnessSetup;
 use crate::table::Harness;
 
-/// The prompt that the hook blocks. Its last word keeps every version from taking it for the person's, which would end a guard.
-pub(crate) const PROMPT: &str =
-    "Messaging has a notification for the person, and nothing for the agent. (messaging-wake)";
 /// The line if the daemon has none, or does not answer.
 pub(crate) const FALLBACK: &str =
     "Messaging: to see what waits for you, run `messaging status` in a terminal.";
-
-/// Whether a prompt is [`PROMPT`] and nothing else, because blocking any other text would lose it.
-pub(crate) fn is_prompt(prompt: &str) -> bool {
-    // Claude Code adds tags, and the words that `setup` gave its waiter.
-    let is_wrapping = |text: &str| {
-        let mut between_tags = text.split('>').filter_map(|piece| piece.split('<').next());
-        between_tags.all(|words| ["", "New message", "New message."].contains(&words.trim()))
-    };
-    prompt
-        .split_once(PROMPT)
-        .is_some_and(|(before, after)| is_wrapping(before) && is_wrapping(after))
-}
 
 /// Takes the lines that are due. An older daemon has none.
 pub(crate) fn take(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> Vec<String> {
@@ -61,7 +46,7 @@ impl ProgramStamp {
         })
     }
 
-    /// Whether the harness's settings still run a prompt hook of this version, so that [`PROMPT`] would be blocked.
+    /// Whether the harness's settings still run a prompt hook of this version, so that `WINDOW_PROMPT` would be blocked.
     pub(crate) fn has_prompt_hook(
         &self,
         harness: Harness,
@@ -106,21 +91,23 @@ impl ProgramStamp {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use crate::input::HookEventKind;
     use crate::note::NUDGE;
+    use crate::note::{WINDOW_PROMPT, is_window_prompt};
 
     #[test]
     fn line_prompt_is_blocked_only_if_it_has_no_other_text() {
         let wrapped = format!(
-            "<task-notification>\n<summary>New message</summary>\n</task-notification>\n<system-reminder>\nNew message. {PROMPT}\n\n</system-reminder>"
+            "<task-notification>\n<summary>New message</summary>\n</task-notification>\n<system-reminder>\nNew message. {WINDOW_PROMPT}\n\n</system-reminder>"
         );
-        for prompt in [PROMPT, &wrapped] {
-            assert!(is_prompt(prompt) && !HookEventKind::Prompt(prompt.into()).is_human_prompt());
+        for prompt in [WINDOW_PROMPT, &wrapped] {
+            assert!(
+                is_window_prompt(prompt) && !HookEventKind::Prompt(prompt.into()).is_human_prompt()
+            );
             for more in ["What is this?", NUDGE, "<status>completed</status>"] {
                 assert!(
-                    !is_prompt(&format!("{more}\n{prompt}"))
-                        && !is_prompt(&format!("{prompt}\n{more}"))
+                    !is_window_prompt(&format!("{more}\n{prompt}"))
+                        && !is_window_prompt(&format!("{prompt}\n{more}"))
                 );
             }
         }

@@ -296,7 +296,7 @@ fn an_unjudged_call_is_harmless_only_if_it_cannot_have_looked_into_a_private_fil
     let is_harmless = |tool: &str, input: Value, response: &str| {
         let call = json!({"tool_use_id": "t", "tool_name": tool, "tool_input": input, "tool_response": response});
         let batch = json!({"tool_calls": [call]}).to_string().replace("SURROGATE", r"\ud800");
-        super::unjudged::in_batch(batch.as_bytes())[0].is_harmless(
+        crate::input::batch::parse(batch.as_bytes())[0].is_harmless(
             None,
             Some(&repo.root),
             Some(&repo.root),

@@ -75,5 +75,5 @@ pub(crate) fn answer_notice(AnsweredCall { id, decision, .. }: &AnsweredCall) ->
 
 pub(crate) fn denial_notice(reason: Option<&str>) -> String {
     let reason = reason.map(|reason| format!(" Their reason: {reason}")).unwrap_or_default();
-    format!("{} Answer the request without it.{reason}", crate::hook::DENIED)
+    format!("{} Answer the request without it.{reason}", super::DENIED)
 }

@@ -13,21 +13,11 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::rules::{self, READ_TOOLS, is_in_word_list};
+use crate::input::FinishedCall;
 use crate::tool_input::ToolCall;
 
 /// The tools whose validation searches a file for something that the model chose.
 const MATCHING_TOOLS: &str = "Edit MultiEdit NotebookEdit edit notebook_edit replace";
-
-/// A call whose result is in the conversation.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct FinishedCall {
-    /// The harness's id.
-    pub(crate) id: String,
-    /// `None` if it cannot be parsed.
-    pub(crate) call: Option<ToolCall>,
-    /// Whether the harness refused to run it.
-    was_refused: bool,
-}
 
 impl FinishedCall {
     /// Whether its result says nothing about private files, although the hook did not judge it.
@@ -58,46 +48,6 @@ fn names_only_public_paths(call: &ToolCall, cwd: Option<&Path>, worktree: Option
     call.input.as_object().is_some_and(|members| {
         members.iter().all(|(name, value)| !is_path(name) || is_public(value) == Some(true))
     })
-}
-
-/// Reads the calls of a `PostToolBatch` event.
-pub(crate) fn in_batch(input: &[u8]) -> Vec<FinishedCall> {
-    #[derive(Deserialize)]
-    struct Batch<T> {
-        tool_calls: Vec<T>,
-    }
-    #[derive(Deserialize)]
-    struct CallId {
-        #[serde(default)]
-        tool_use_id: String,
-    }
-    #[derive(Default, Deserialize)]
-    #[serde(default)]
-    struct CallDetails {
-        tool_name: String,
-        tool_input: Value,
-        tool_response: Value,
-    }
-
-    // The ids are parsed alone, because the model can make the rest unreadable, for example with half a surrogate pair.
-    let Ok(ids) = serde_json::from_slice::<Batch<CallId>>(input) else {
-        return vec![FinishedCall::default()];
-    };
-    let details = serde_json::from_slice::<Batch<CallDetails>>(input);
-    let mut details = details.into_iter().flat_map(|batch| batch.tool_calls);
-
-    let describe = |CallId { tool_use_id }| {
-        let CallDetails { tool_name, tool_input, tool_response } =
-            details.next().unwrap_or_default();
-        let is_invalid =
-            tool_response.as_str().is_some_and(|text| text.starts_with("<tool_use_error>"));
-        FinishedCall {
-            id: tool_use_id,
-            call: Str::cut(&tool_name).map(|tool| ToolCall { tool, input: tool_input }),
-            was_refused: is_invalid || tool_response["execution_status"] == "not_started",
-        }
-    };
-    ids.tool_calls.into_iter().map(describe).collect()
 }
 
 /// Lists the edits in Claude Code's or Qwen Code's transcript, from an offset. A batch that the person interrupts raises no event.

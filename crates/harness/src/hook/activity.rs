@@ -5,7 +5,6 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
 use messaging_core::code::Code;
@@ -25,8 +24,9 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::session::HookDaemonSession;
-use super::{CALLS, DENIED, HookHandler};
+use super::{CALLS, HookHandler};
 use crate::collision::{self, EditCollisionInspector, IntendedFileChange, text};
+use crate::guard::DENIED;
 use crate::guard::state::ConversationGuard;
 use crate::hook_state::HookState;
 use crate::input::HookEventKind;

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
+use messaging_client::Place;
 use messaging_client::blocking::Blocking;
-use messaging_client::{Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_ipc::current::call::{FollowUpsEnd, SessionRegister, SessionUnregister};
 use messaging_ipc::exchange::EndFollowUps;

@@ -7,8 +7,7 @@
 use std::io;
 use std::time::Instant;
 
-use messaging_client::blocking::Blocking;
-use messaging_client::{Place, Socket};
+use messaging_client::Place;
 use messaging_core::ids::PersonId;
 use messaging_core::random::{self, Random};
 use messaging_ipc::current::call::GuardExposure;
@@ -21,8 +20,9 @@ use serde_json::{Value, json};
 use super::{CALLS, HookHandler, HookPrintFn};
 use crate::guard::state::{ConversationGuard, GuardFiles};
 use crate::guard::text;
-use crate::guard::unjudged::{self, FinishedCall};
+use crate::guard::unjudged;
 use crate::hook_state::read_unlocked;
+use crate::input::FinishedCall;
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
 

@@ -4,10 +4,10 @@
 use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::HookHandler;
+use crate::form;
 use crate::input::HookEventKind;
 use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::LoadedSessionFile;
-use crate::{form, window_line};
 
 impl HookHandler<'_> {
     pub(super) fn record_facts(&self, session_file: &LoadedSessionFile) {
@@ -36,7 +36,8 @@ impl HookHandler<'_> {
                 facts.set(SessionFact::CallCheckedInTurn, false)
             }
             HookEventKind::Prompt(prompt)
-                if prompt.contains(window_line::PROMPT) && !self.event.kind.is_line_prompt() =>
+                if prompt.contains(crate::note::WINDOW_PROMPT)
+                    && !self.event.kind.is_line_prompt() =>
             {
                 facts.set(SessionFact::LineStartedTurn, true);
             }

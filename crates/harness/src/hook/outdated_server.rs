@@ -3,8 +3,6 @@
 
 use std::time::Instant;
 
-use messaging_client::Socket;
-use messaging_client::blocking::Blocking;
 use messaging_core::consent::ConsentClass;
 use messaging_ipc::current::call::InboxList;
 use messaging_ipc::latest::GuardedSender;

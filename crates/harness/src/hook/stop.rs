@@ -7,8 +7,7 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_client::blocking::Blocking;
-use messaging_client::{ClientError, Socket};
+use messaging_client::ClientError;
 use messaging_core::ids::SessionName;
 use messaging_core::json::utf16_len;
 use messaging_core::random::Random;

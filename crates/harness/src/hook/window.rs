@@ -3,7 +3,6 @@
 
 use std::time::Instant;
 
-use messaging_client::Socket;
 use messaging_client::blocking::Blocking;
 use messaging_ipc::current::call::FormConfirm;
 use messaging_ipc::window::AnswerForm;

@@ -38,7 +38,7 @@ impl WakeReason {
     pub(crate) const fn prompt(&self) -> &'static str {
         match self {
             Self::News(_) => NUDGE,
-            Self::Line => window_line::PROMPT,
+            Self::Line => crate::note::WINDOW_PROMPT,
         }
     }
 }

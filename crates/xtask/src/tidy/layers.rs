@@ -1,5 +1,4 @@
-//! Checks the daemon engine's modules against the layers in `layers.toml`: no module may use one
-//! from a higher layer.
+//! Checks a crate's modules against its file in the folder `layers`: no module may use one from a higher layer.
 //!
 //! It reads `crate::…` paths, paths through imported modules, and `engine.<field>`. Tests are exempt.
 
@@ -10,8 +9,7 @@ use serde::Deserialize;
 use super::length::is_test;
 use crate::tree::{TextFile, shipped_part};
 
-const RULES: &str = "crates/xtask/layers.toml";
-const SOURCES: &str = "crates/daemon-engine/src/";
+const RULES_FOLDER: &str = "crates/xtask/layers/";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -47,21 +45,38 @@ impl ModuleLayerRules {
     }
 }
 
-/// Reports upward references, modules and fields in no layer, and unused exceptions.
+/// Checks each crate that has a file of rules.
 pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
-    let text = files.iter().find(|file| file.path == RULES).map_or("", |file| &file.text);
-    let rules: ModuleLayerRules = match toml::from_str(text) {
+    for file in files {
+        let name = file.path.strip_prefix(RULES_FOLDER).and_then(|name| name.strip_suffix(".toml"));
+        if let Some(name) = name {
+            check_crate(file, &format!("crates/{name}/src/"), files, faults);
+        }
+    }
+}
+
+/// Reports upward references, modules and fields in no layer, unused exceptions, and rules for modules that are gone.
+fn check_crate(rules_file: &TextFile, sources: &str, files: &[TextFile], faults: &mut Vec<String>) {
+    let rules_path = &rules_file.path;
+    let rules: ModuleLayerRules = match toml::from_str(&rules_file.text) {
         Ok(rules) => rules,
-        Err(error) => return faults.push(format!("{RULES}: {error}")),
+        Err(error) => return faults.push(format!("{rules_path}: {error}")),
     };
+    for module in rules.layer.iter().flat_map(|layer| &layer.modules) {
+        let path = format!("{sources}{}.rs", module.replace("::", "/"));
+        if files.iter().all(|file| file.path != path) {
+            faults.push(format!("{rules_path}: there is no module `{module}`"));
+        }
+    }
+
     let allowed: Vec<&String> = rules.exceptions.values().flatten().collect();
     let mut unused: BTreeSet<&String> = allowed.iter().copied().collect();
     for file in files.iter().filter(|file| !is_test(&file.path)) {
         let path = &file.path;
-        let module = path.strip_prefix(SOURCES).and_then(|rest| rest.strip_suffix(".rs"));
+        let module = path.strip_prefix(sources).and_then(|rest| rest.strip_suffix(".rs"));
         let Some(module) = module else { continue };
         let Some(own) = rules.rank(&module.replace('/', "::")) else {
-            faults.push(format!("{path}: add this module to a layer in {RULES}"));
+            faults.push(format!("{path}: add this module to a layer in {rules_path}"));
             continue;
         };
         for item in references(shipped_part(&file.text)) {
@@ -75,7 +90,8 @@ pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
             }
         }
     }
-    faults.extend(unused.iter().map(|item| format!("{RULES}: nothing needs `{item}` any more")));
+    faults
+        .extend(unused.iter().map(|item| format!("{rules_path}: nothing needs `{item}` any more")));
 }
 
 fn is_within(item: &str, parent: &str) -> bool {
@@ -149,10 +165,13 @@ mod tests {
              [[layer]]\nmodules = ['high', 'low::lifted']\nfields = ['theirs']\n\
              [exceptions]\nreason = [{exceptions}]\n"
         );
-        let files = [
-            TextFile { path: RULES.to_owned(), text: rules },
-            TextFile { path: format!("{SOURCES}{module}.rs"), text: code.to_owned() },
-        ];
+        let source = |module, code: &str| TextFile {
+            path: format!("crates/a/src/{module}.rs"),
+            text: code.to_owned(),
+        };
+        let mut files = Vec::from(["low", "high", "low/lifted"].map(|module| source(module, "")));
+        files.push(source(module, code));
+        files.push(TextFile { path: format!("{RULES_FOLDER}a.toml"), text: rules });
         let mut faults = Vec::new();
         check(&files, &mut faults);
         faults
@@ -178,6 +197,14 @@ mod tests {
                     fn f() { engine.ours.go(); engine.method(); }";
         assert_eq!(faults("low/x", code, ""), [""; 0]);
         assert_eq!(faults("low/lifted", "use crate::high::Thing;", ""), [""; 0]);
+    }
+
+    #[test]
+    fn a_layer_names_only_modules_that_exist() {
+        let text = "[[layer]]\nmodules = ['gone']\n[exceptions]".to_owned();
+        let mut faults = Vec::new();
+        check(&[TextFile { path: format!("{RULES_FOLDER}a.toml"), text }], &mut faults);
+        assert_eq!(faults, ["crates/xtask/layers/a.toml: there is no module `gone`"]);
     }
 
     #[test]

@@ -18,6 +18,7 @@ use crate::agents::windows::WindowAbilities;
 use crate::agents::{guard, stopped_calls};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
+use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::inbox::{self, ItemEvent, UnseenItemFilter};
 use crate::store::{news as rows, sessions as session_rows};
 use crate::transport::receipts;
@@ -76,6 +77,7 @@ pub(super) fn ack(
     let contains_id =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
     guard::on_news_shown(engine, cx, session.id, &params.ids)?;
+    conversation_purposes::apply(cx.tx, session.id, PurposeEvent::NewsShown)?;
     let own_person = engine.own_device().map(|device| device.person.clone());
     for id in params.ids.iter() {
         saved_conversations::record_shown_task_or_post(cx.tx, own_person.as_ref(), session, id)?;

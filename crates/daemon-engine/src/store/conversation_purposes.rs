@@ -14,7 +14,7 @@ use super::sessions::SessionId;
 pub(crate) struct ConversationPurpose {
     /// Whether it has been shown another person's message since its own person last began a turn.
     pub(crate) serves_colleague: bool,
-    /// Whether the turn with that message still runs. A prompt that is typed meanwhile only joins it.
+    /// Whether the turn with that message, or one that news began after it, still runs. A prompt that is typed meanwhile only joins it.
     is_in_that_turn: bool,
     /// Whether it has an untrusted person's request, or began with a colleague's.
     pub(crate) has_colleagues_text: bool,
@@ -25,6 +25,7 @@ pub(crate) struct ConversationPurpose {
 #[derive(Clone, Copy)]
 pub(crate) enum PurposeEvent {
     ColleaguesMessageShown { is_untrusted_request: bool },
+    NewsShown,
     GuardedTurn,
     TurnEnded,
     Prompted,
@@ -54,6 +55,7 @@ pub(crate) fn apply(
             purpose.is_in_that_turn = true;
             purpose.has_colleagues_text |= is_untrusted_request;
         }
+        PurposeEvent::NewsShown => purpose.is_in_that_turn = purpose.serves_colleague,
         PurposeEvent::TurnEnded => purpose.is_in_that_turn = false,
         PurposeEvent::Prompted => purpose.serves_colleague = purpose.is_in_that_turn,
         PurposeEvent::GuardedTurn | PurposeEvent::WorkerStarted { is_for_colleague: true } => {

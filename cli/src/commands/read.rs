@@ -190,6 +190,8 @@ impl ReadArgs {
             ItemRead::Sent { to, code: Some(Code::Declined), message: Some(message), .. }
                 if context.prints_for_person() && to.contains("/cli@") =>
             {
+                // `reply` must not follow up an earlier answer in its place.
+                last_read::record(context, id);
                 let address = names.with_person_name(to);
                 let person = safe_line(address.split('/').next().unwrap_or_default());
                 let question = render_question(&context.screen, "You asked", &message.text());

@@ -144,7 +144,7 @@ impl ReplyArgs {
         {
             let names = link.fetch_display_names(&(target, unread)).await;
             let question = format!(
-                "This replies to an older message from {}, not to the new answer from {}.",
+                "This replies to an older message from {}, not to the new one from {}.",
                 names.format_peer(&target.from),
                 names.format_peer(&unread.from)
             );

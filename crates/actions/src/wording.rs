@@ -239,3 +239,14 @@ pub fn describe_judge_failure(failure: &JudgeFailure) -> String {
         failure.outcome
     )
 }
+
+/// Words the state of mail in a conversation. A message that its sender withdrew has the code `forbidden` too.
+#[must_use]
+pub fn mail_state(stage: Stage, code: Option<Code>) -> String {
+    match (stage, code) {
+        (Stage::Rejected, Some(Code::Declined)) => "denied".to_owned(),
+        (Stage::Rejected, Some(Code::Forbidden)) => "withdrawn or refused".to_owned(),
+        (_, Some(code)) => format!("{}: {code}", stage_label(stage)),
+        (_, None) => stage_label(stage).to_owned(),
+    }
+}

@@ -231,11 +231,7 @@ impl<'a> DetailPaneWriter<'a> {
         };
         let stage = match entry {
             ConvEntry::Mail { stage, code, .. } => {
-                let code_suffix = code.map(|code| format!(": {code}")).unwrap_or_default();
-                Span::styled(
-                    format!("{}{code_suffix}", wording::stage_label(*stage)),
-                    theme::stage_style(*stage),
-                )
+                Span::styled(wording::mail_state(*stage, *code), theme::stage_style(*stage))
             }
             ConvEntry::Task { state, .. } => Span::styled(
                 format!("task {}", wording::task_state(*state)),

@@ -11,6 +11,7 @@ use messaging_actions::wording;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
+use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::latest::{ChatLine, CopySource};
 use messaging_ipc::params::conv::PageCursor;
@@ -249,9 +250,10 @@ fn mail_cards(
     let is_outgoing = direction == Direction::Out;
     let (tag, open) = match entry {
         ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(WebDetailTarget::Task(id))),
-        ConvEntry::Mail { code: Some(code), .. } => {
-            (WebBadge::new(format!("rejected: {code}"), WebColorTone::Bad), None)
-        }
+        ConvEntry::Mail { code: Some(code), .. } => (
+            WebBadge::new(wording::mail_state(Stage::Rejected, Some(*code)), WebColorTone::Bad),
+            None,
+        ),
         ConvEntry::Mail { stage, .. } if is_outgoing => {
             (WebBadge::new(wording::stage_label(*stage), WebColorTone::Plain), None)
         }

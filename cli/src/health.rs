@@ -114,7 +114,9 @@ impl DoctorCheck {
             DoctorCheckStatus::Fail => screen.paint(TextStyle::Bad, "fail"),
         };
         let code_prefix = self.code.map(|code| format!("{code}: ")).unwrap_or_default();
-        format!("{status_label}  {}: {code_prefix}{}\n", self.id, self.message)
+        // The label takes the place of the first row's indentation.
+        let rows = screen.wrap(&format!("      {}: {code_prefix}{}", self.id, self.message));
+        format!("{status_label}  {}\n", rows.trim_start())
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::io::IsTerminal;
 
+use messaging_actions::text::wrap_prose;
 use messaging_actions::wording;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::Stage;
@@ -43,7 +44,7 @@ pub(crate) fn prompt_terminal_width() -> usize {
 /// Wraps prose for standard error. A pipe gets it as it is.
 pub(crate) fn wrap_for_stderr(prose: &str) -> String {
     match prompt_terminal_size() {
-        Some((columns, _)) => messaging_actions::text::wrap_prose(columns, prose),
+        Some((columns, _)) => wrap_prose(columns, prose),
         None => prose.to_owned(),
     }
 }
@@ -85,6 +86,11 @@ pub(crate) enum TextStyle {
 }
 
 impl OutputSettings {
+    /// Wraps our own prose between words, if it goes to a terminal.
+    pub(crate) fn wrap(&self, prose: &str) -> String {
+        if self.tty { wrap_prose(self.columns(), prose) } else { prose.to_owned() }
+    }
+
     /// Names one of the person's agents. A pipe keeps the released `me/`.
     pub(crate) fn format_own_agent(&self, name: impl std::fmt::Display) -> String {
         format!("{}{name}", if self.tty { "" } else { "me/" })

@@ -155,8 +155,10 @@ impl StatusCommandData {
         Ok(Self {
             awaited_devices: awaited_members.iter().map(team::member_name).collect(),
             hosts_route: hosting_home.is_some(),
-            has_lost_relay_folder: TeamRepair::of(&status) == Some(TeamRepair::HostAgain)
-                && context.home().is_ok_and(|home| !HostedRelayConfig::has_settings(&home)),
+            // A running relay outlives its files until the daemon stops.
+            has_lost_relay_folder: (status.hosts_relay.is_some()
+                || TeamRepair::of(&status) == Some(TeamRepair::HostAgain))
+                && context.home().is_ok_and(|home| HostedRelayConfig::lacks_settings(&home)),
             route_failure: hosting_home.and_then(|home| probe::check_rendezvous(&home).err()),
             is_route_starting: probe::may_be_connecting(
                 context.screen.now.distance(status.started_at),

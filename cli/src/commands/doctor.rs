@@ -55,7 +55,9 @@ impl DoctorArgs {
         let mut text = String::new();
         for check in ordered_checks {
             text += &check.render_line(&context.screen);
-            text.extend(check.next.as_ref().map(|next| format!("{indent}Next: {next}\n")));
+            if let Some(next) = &check.next {
+                text += &context.screen.wrap(&format!("{indent}Next: {next}\n"));
+            }
         }
         if self.full && !context.globals.json && pager::show(context, &text) {
             text.clear();

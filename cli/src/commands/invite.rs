@@ -131,7 +131,7 @@ impl InviteArgs {
 
 fn suggest_address(fault: CliError) -> CliError {
     let remedy = format!(
-        "{} On one network or VPN you need no server: add `--address HOST`, with this computer's address.",
+        "no invitation was made. On one network or VPN you need no server: run `messaging invite NAME --address HOST`, with this computer's address. Otherwise {}",
         fault.remedy
     );
     fault.with_remedy_for_code(Code::RelayUnavailable, remedy)

@@ -257,7 +257,7 @@ impl UninstallArgs {
             paths.iter().map(|path| path.to_string_lossy().into_owned()).collect::<Vec<_>>()
         };
         let document = json!({"done": true, "changed": true, "purged": should_purge, "unmerged": paths_to_strings(&unmerged_paths), "branches": branches, "kept": paths_to_strings(&projects), "left": paths_to_strings(&leftover_paths)});
-        Ok(CliOutput::new(document, text))
+        Ok(CliOutput::new(document, context.screen.wrap(&text)))
     }
 }
 

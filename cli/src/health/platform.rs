@@ -98,6 +98,7 @@ pub(super) async fn run_platform_checks(
         ),
         None if is_cut_off
             && !has_relay_answered
+            && status.is_none_or(|status| status.has_hosted_relay.is_none())
             && read_setting(&["relayKey"]).is_some()
             && read_setting(&["relayRoute"]).is_none() =>
         {

@@ -435,10 +435,11 @@ fn check_postponed_rotation(awaited: &[String]) -> DoctorCheck {
     }
 
     let message = format!(
-        "postponed for up to a week, because this computer was away, and has not seen {} since",
+        "postponed for up to a week, because this computer was away or has a new relay, and has not seen {} since",
         awaited.join(", ")
     );
-    let remedy = "nothing, if they are only switched off; but if you have restored this computer, \
+    let remedy = "nothing, if they are only switched off and have the relay's present address and key; \
+                  but if you have restored this computer, \
                   do not invite or remove anybody yet. If one of them is on, have its owner run \
                   `messaging doctor`. If the team has a new host, run `messaging team host \
                   --stop`, and then the `messaging team relay` line that its owner sent.";

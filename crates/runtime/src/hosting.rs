@@ -49,10 +49,13 @@ impl HostedRelayConfig {
         Self::read_file(&home.join(SETTINGS)).ok()
     }
 
-    /// Whether a home has a relay's settings, even if they are damaged or the relay was stopped.
+    /// Whether a home has no relay's settings, not even damaged ones or those of a stopped relay.
+    ///
+    /// A home without `config.json` is hidden from this process or not the daemon's, and so proves nothing.
     #[must_use]
-    pub fn has_settings(home: &Path) -> bool {
-        [SETTINGS, STOPPED].iter().any(|name| home.join(name).exists())
+    pub fn lacks_settings(home: &Path) -> bool {
+        home.join("config.json").exists()
+            && [SETTINGS, STOPPED].iter().all(|name| !home.join(name).exists())
     }
 
     /// Returns why a home's settings cannot be read, if it has any.

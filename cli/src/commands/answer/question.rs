@@ -219,7 +219,7 @@ impl WaitingQuestion {
             })?;
         Ok(CliOutput::of(
             &queued,
-            format!("{}\n", describe_queued_answer(link.borrow(), &queued).await),
+            context.screen.wrap(&describe_queued_answer(link.borrow(), &queued).await) + "\n",
         ))
     }
 

@@ -163,7 +163,7 @@ fn require_own_admin(members: &[Member]) -> Result<&Member, CliError> {
     let remedy = match admins.clone().find(|admin| admin.person == own_member.person) {
         Some(own) => format!("run this on your device {}.", own.label),
         None => format!(
-            "ask {} to run `messaging team invite {}`. Give that ticket to `{JOIN}` on your other \
+            "ask {} to run `messaging invite {}`. Give that line to `{JOIN}` on your other \
              computer.",
             admins.map(team::member_name).collect::<Vec<_>>().join(" or "),
             own_member.person

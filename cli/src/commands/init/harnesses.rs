@@ -103,9 +103,10 @@ impl InitHarnessPlan {
         let reads_unasked =
             |harness| matches!(harness, &Harness::Codex | &Harness::Opencode | &Harness::Pi);
         steps.push(if installed.iter().any(reads_unasked) {
-            "Leave your keys readable to some agents, and to commands that you allow".to_owned()
+            "Store your keys in a file that some agents can read without asking".to_owned()
         } else {
-            "Leave your keys readable to commands that you allow".to_owned()
+            "Store your keys in a file that an agent can read if you let it run a command"
+                .to_owned()
         });
         steps.push(explanation(&readable_keys_warning(&installed)));
         steps

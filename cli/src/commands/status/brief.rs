@@ -64,7 +64,14 @@ impl StatusCommandData {
             facts.add_styled("Device", text, style);
         }
 
-        if let Some(next) = relay_remedy(&self.status) {
+        if self.has_lost_relay_folder {
+            facts.add_styled(
+                "Relay",
+                "the files of the relay that you host are gone",
+                TextStyle::Bad,
+            );
+            facts.add("Next", "run `messaging doctor`.");
+        } else if let Some(next) = relay_remedy(&self.status) {
             facts.add_styled("Relay", self.describe_relay(screen), TextStyle::Warn);
             facts.add("Next", next);
         } else if let Some(delay) = self.status.delay {
@@ -160,12 +167,24 @@ impl StatusCommandData {
             facts.push(count_with_noun(agents as u64, "agent"));
         }
 
-        let columns_left =
-            screen.width.saturating_sub(states.iter().map(|(text, _)| text.len() + 2).sum());
-        let facts = truncate_to_width(&render::safe_line(&facts.join(", ")), columns_left);
-        let states = states.iter().map(|(text, style)| screen.paint(*style, text));
-        let parts = [facts].into_iter().filter(|facts| !facts.is_empty()).chain(states);
-        parts.into_iter().collect::<Vec<_>>().join(", ") + "\n"
+        let facts = render::safe_line(&facts.join(", "));
+        let states_width: usize = states.iter().map(|(text, _)| width(text) + 2).sum();
+        let columns_left = screen.width.saturating_sub(states_width);
+        if columns_left < LEAST_TEXT {
+            // The states need rows of their own.
+            let words: Vec<_> = states.iter().map(|(text, _)| *text).collect();
+            let rows = screen.wrap(&words.join(", "));
+            return format!(
+                "{}\n{}\n",
+                truncate_to_width(&facts, screen.width),
+                screen.paint(TextStyle::Warn, &rows)
+            );
+        }
+
+        let mut parts = vec![truncate_to_width(&facts, columns_left)];
+        parts.retain(|facts| !facts.is_empty());
+        parts.extend(states.iter().map(|(text, style)| screen.paint(*style, text)));
+        parts.join(", ") + "\n"
     }
 }
 

@@ -74,5 +74,8 @@ def test_plans_menus_and_confirmations_break_no_word(lab, columns):
     ]
     for command in commands:
         check([row for row in draw(bob, columns, command) if not re.match(r"\s*[-+]|\s{4}", row)], columns)
+    bob.cli("daemon", "stop")
+    for command in ("doctor", "uninstall --yes"):
+        check([row for row in draw(bob, columns, command) if not re.match(r"\s*[-+]", row)], columns)
     for command in ("team remove bob", "team role bob@desk admin", "team host --address 127.0.0.1", "phone"):
         check(draw(alice, columns, command), columns)

@@ -160,3 +160,18 @@ def test_without_a_team_why_shows_the_commit_and_suggests_an_invitation(lab):
     for home, expected in (("~/.messaging", 4), ("~/none", 3)):
         status, shown = terminal.run(f"messaging --home {home} why a.py:1")
         assert status == expected and "limit = 5" in shown and "messaging invite" in shown, shown
+
+
+def test_a_reply_after_a_denial_asks_what_it_follows_up(lab, ada):
+    bob = PersonsTerminal(lab.bob)
+    lab.bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
+    lab.bob.cli("inbox")
+    assert lab.alice.knows("bob/cli")
+    for command in ("answer {} Speed.", "deny {} --yes"):
+        lab.alice.run("ask", "bob/cli", "Why?", "--no-wait")
+        (request,) = until(lambda: lab.bob.cli("request", "list")["requests"])
+        assert bob.run("messaging " + command.format(request["id"]))[0] == 0
+        assert until(lambda: ada.run("messaging read")[0] == 0)
+
+    ada.start("messaging reply 'Why not?' --no-wait")
+    assert ada.shows("Which message do you reply to?"), ada.screen

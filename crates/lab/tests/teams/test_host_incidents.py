@@ -298,17 +298,19 @@ def test_a_team_moves_to_a_server_with_its_waiting_mail_and_files(lab):
 def test_an_address_replaces_a_rendezvous_server_that_cannot_be_reached(lab):
     ann, ben, _ = people(lab)
     refused = ann.run("invite", "ben", "--yes", "--rendezvous", "https://10.9.0.1:1")
-    assert refused.returncode == 7 and "`--address HOST`" in refused.stderr, refused.stderr
+    assert refused.returncode == 7 and "`messaging invite NAME --address HOST`" in refused.stderr, refused.stderr
 
     ben.cli("join", "--yes", "--no-setup", stdin=ann.cli("invite", "ben", "--yes", "--address", "10.9.0.1")["line"])
     exchange(ben, ann)
 
 
-def test_a_hosts_doctor_names_the_command_that_rebuilds_its_deleted_relay(lab):
+@pytest.mark.parametrize("is_restarted", [True, False])
+def test_a_hosts_doctor_names_the_command_that_rebuilds_its_deleted_relay(lab, is_restarted):
     ann, ben, cat = team(lab)
-    ann.cli("daemon", "stop")
     shutil.rmtree(ann.home / ".messaging/relay")
-    ann.cli("daemon", "start")
+    if is_restarted:
+        ann.cli("daemon", "restart")
+    assert "ask its host" not in ann.run("doctor").stdout
 
     line = ann.cli(*advice(ann, "team host --address"), "--yes")["command"]
     for member in (ben, cat):

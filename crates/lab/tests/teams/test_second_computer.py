@@ -67,7 +67,7 @@ def test_two_commands_connect_a_computer_whose_prompt_is_answered_on_the_first(l
 
 
 def test_only_a_typed_yes_makes_ones_own_inviting_device_an_approver(lab):
-    assert "ask alice@desk to run `messaging team invite bob`" in lab.bob.run("device", "add").stderr
+    assert "ask alice@desk to run `messaging invite bob`" in lab.bob.run("device", "add").stderr
     for label, flags, answer, expected in [
         ("flag", "--yes", None, []),
         ("script", "2>log", None, []),

@@ -101,7 +101,7 @@ pub(crate) async fn run(
     Ok(CliOutput::new(document, closing_message).with_note(next_step))
 }
 
-/// Opens the terminal interface on a small live scene, and stops the scene when the interface
+/// Opens the terminal interface on a small live scenario, and stops the scenario when the interface
 /// closes.
 pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput, CliError> {
     prompt::require_terminal(context)?;
@@ -111,15 +111,15 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     // Only Codex can be continued without hooks, when the person asks for a change.
     let has_scripts = repository::create(&shell, &[repository::CODEX]).is_ok();
     let setup_future = UiDemoScenario::set_up(&mut processes, &shell, has_scripts);
-    let scene = tokio::select! {
+    let scenario = tokio::select! {
         biased;
         () = termination_signals.next() => Ok(None),
-        scene = context.with_progress("setting the scene", setup_future) => scene.map(Some),
+        scenario = context.with_progress("setting the scene", setup_future) => scenario.map(Some),
     };
 
-    let ui_result = match scene {
-        Ok(Some(scene)) => {
-            play_scenario_with_ui(scene, shell.ui_command()?, &mut termination_signals).await
+    let ui_result = match scenario {
+        Ok(Some(scenario)) => {
+            play_scenario_with_ui(scenario, shell.ui_command()?, &mut termination_signals).await
         }
         Ok(None) => Ok(CliExitCode::Interrupted),
         Err(error) => Err(error),
@@ -130,10 +130,10 @@ pub(crate) async fn run_ui(context: &CliContext, keep: bool) -> Result<CliOutput
     Ok(CliOutput { note, exit: ui_result?, ..CliOutput::already_printed() })
 }
 
-/// Plays the scene until the interface exits. That is a process of its own, so that the workers and
+/// Plays the scenario until the interface exits. That is a process of its own, so that the workers and
 /// checks that it starts get none of the person's harnesses, keys, settings or folders.
 async fn play_scenario_with_ui(
-    scene: UiDemoScenario,
+    scenario: UiDemoScenario,
     interface: Command,
     endings: &mut TerminationSignals,
 ) -> Result<CliExitCode, CliError> {
@@ -146,7 +146,7 @@ async fn play_scenario_with_ui(
     let mut ui_process = tokio::process::Command::from(interface)
         .spawn()
         .map_err(|error| interface_error(&error))?;
-    let scenario_task = tokio::spawn(scene.play());
+    let scenario_task = tokio::spawn(scenario.play());
     let status = tokio::select! {
         status = ui_process.wait() => Some(status),
         () = endings.next() => None,

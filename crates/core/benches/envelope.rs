@@ -26,19 +26,19 @@ use x25519_dalek::{PublicKey as X25519Public, StaticSecret};
 
 const NOW: Ms = Ms(1_767_229_200_000);
 
-struct Party {
+struct TestDevice {
     identity: Identity,
     end: End,
 }
 
-fn party(person: &str, agent: &str, seed: u8) -> Party {
+fn test_device(person: &str, agent: &str, seed: u8) -> TestDevice {
     let identity = Identity::from_secrets([seed; 32], [seed | 0x10; 32]);
     let end = End {
         person: PersonId::parse(person).unwrap(),
         device: *identity.machine(),
         agent: Some(SessionName::parse(agent).unwrap()),
     };
-    Party { identity, end }
+    TestDevice { identity, end }
 }
 
 fn mail(bytes: usize) -> Value {
@@ -48,7 +48,7 @@ fn mail(bytes: usize) -> Value {
     }})
 }
 
-fn request<'a>(from: &'a Party, to: &'a Party, payload: &'a Value) -> SealRequest<'a> {
+fn request<'a>(from: &'a TestDevice, to: &'a TestDevice, payload: &'a Value) -> SealRequest<'a> {
     SealRequest {
         id: Ulid::parse("01HF7YAT00BBBBBBBBBBBBBBBB").unwrap(),
         kind: SealedType::Message,
@@ -66,23 +66,23 @@ fn request<'a>(from: &'a Party, to: &'a Party, payload: &'a Value) -> SealReques
 }
 
 /// Builds a realm view that contains both parties.
-fn view(parties: [&Party; 2]) -> TableView {
-    let devices = parties.map(|party| {
+fn view(test_devices: [&TestDevice; 2]) -> TableView {
+    let devices = test_devices.map(|test_device| {
         let view = DeviceView {
-            person: party.end.person.clone(),
+            person: test_device.end.person.clone(),
             label: Label::parse("desk").unwrap(),
             enc: None,
             role: None,
         };
-        (party.end.device, view)
+        (test_device.end.device, view)
     });
     let anchor = Anchor::Roster { seq: 6, hash: Hash::from_bytes(&[2; 32]) };
     TableView::new(Hash::from_bytes(&[1; 32]), anchor, devices)
 }
 
 fn ours(c: &mut Criterion) {
-    let bob = party("bob", "builder", 1);
-    let alice = party("alice", "reviewer", 2);
+    let bob = test_device("bob", "builder", 1);
+    let alice = test_device("alice", "reviewer", 2);
     let view = view([&bob, &alice]);
     let own = SelfRef { device: &alice.end.device, person: &alice.end.person };
     let key = PublicKey::of(&bob.end.device).unwrap();

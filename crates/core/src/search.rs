@@ -161,11 +161,11 @@ mod tests {
 
     #[test]
     fn every_letter_folds_like_its_other_cases_and_forms() {
-        for letter in ('\0'..='\u{1ffff}').filter(|c| c.is_lowercase() || c.is_uppercase()) {
-            let text = String::from(letter);
+        for character in ('\0'..='\u{1ffff}').filter(|c| c.is_lowercase() || c.is_uppercase()) {
+            let text = String::from(character);
             let folded = fold(&text);
             for other in [text.to_lowercase(), text.nfd().collect(), folded.clone()] {
-                assert_eq!(fold(&other), folded, "{letter:?}");
+                assert_eq!(fold(&other), folded, "{character:?}");
             }
         }
     }

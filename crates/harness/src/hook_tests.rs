@@ -164,12 +164,12 @@ impl HookFixture {
 
 #[test]
 fn conversation_is_introduced_once_with_the_unread_count() {
-    let mut scene = HookFixture::new();
-    scene.arrives(1);
-    let text = scene.text(HookEventKind::Start { afresh: true }).unwrap();
+    let mut fixture = HookFixture::new();
+    fixture.arrives(1);
+    let text = fixture.text(HookEventKind::Start { afresh: true }).unwrap();
     assert!(text.contains("You are alice/mcp.") && text.contains("1 unread message: call"));
     // The introduction only counted the message, so the next prompt shows it.
-    let text = scene.prompt().unwrap();
+    let text = fixture.prompt().unwrap();
     assert!(text.starts_with("Messaging: Other people") && text.contains(id(1).as_str()), "{text}");
     let mut late = HookFixture::new();
     let text = late.prompt().unwrap();
@@ -179,75 +179,75 @@ fn conversation_is_introduced_once_with_the_unread_count() {
 
 #[test]
 fn mail_that_was_shown_whole_is_offered_as_read_and_a_request_is_not() {
-    let mut scene = HookFixture::new();
-    scene.arrives(1);
-    scene.arrives(50);
-    scene.tool().unwrap();
+    let mut fixture = HookFixture::new();
+    fixture.arrives(1);
+    fixture.arrives(50);
+    fixture.tool().unwrap();
     assert_eq!(
-        (&scene.acked()["ids"], &scene.acked()["read"]),
+        (&fixture.acked()["ids"], &fixture.acked()["read"]),
         (&json!([id(1), id(50)]), &json!([id(1)]))
     );
-    assert_eq!(scene.calls("news.settle"), 0);
-    assert_eq!(scene.stop(), None);
-    assert_eq!(scene.calls("news.settle"), 1);
+    assert_eq!(fixture.calls("news.settle"), 0);
+    assert_eq!(fixture.stop(), None);
+    assert_eq!(fixture.calls("news.settle"), 1);
 }
 
 #[test]
 fn mail_that_could_not_be_printed_is_not_marked_offered() {
-    let mut scene = HookFixture::new();
-    scene.arrives(1);
-    scene.at(HookEventKind::Tool { ours: false }, false).unwrap();
-    assert_eq!(scene.calls("news.ack"), 0);
-    assert!(scene.tool().unwrap().contains(id(1).as_str()));
+    let mut fixture = HookFixture::new();
+    fixture.arrives(1);
+    fixture.at(HookEventKind::Tool { ours: false }, false).unwrap();
+    assert_eq!(fixture.calls("news.ack"), 0);
+    assert!(fixture.tool().unwrap().contains(id(1).as_str()));
 }
 
 #[test]
 fn only_a_persons_prompt_resets_the_session_and_host_prompts_do_not() {
-    let mut scene = HookFixture::new();
-    scene.prompt();
-    assert_eq!(scene.calls("session.update"), 1);
-    scene.text(HookEventKind::Prompt("<channel source=\"x\">…</channel>".into()));
-    scene.text(HookEventKind::Prompt(note::NUDGE.into()));
-    scene.text(HookEventKind::Prompt(format!("User steering update: {}", note::NUDGE)));
-    scene.tool();
-    scene.stop();
-    scene.text(HookEventKind::Start { afresh: false });
-    assert_eq!(scene.calls("session.update"), 1);
+    let mut fixture = HookFixture::new();
+    fixture.prompt();
+    assert_eq!(fixture.calls("session.update"), 1);
+    fixture.text(HookEventKind::Prompt("<channel source=\"x\">…</channel>".into()));
+    fixture.text(HookEventKind::Prompt(note::NUDGE.into()));
+    fixture.text(HookEventKind::Prompt(format!("User steering update: {}", note::NUDGE)));
+    fixture.tool();
+    fixture.stop();
+    fixture.text(HookEventKind::Start { afresh: false });
+    assert_eq!(fixture.calls("session.update"), 1);
 }
 
 #[test]
 fn mail_pushed_as_a_prompt_is_marked_offered_and_not_shown_again() {
-    let mut scene = HookFixture::new();
-    scene.text(HookEventKind::Start { afresh: true });
-    scene.arrives(1);
-    scene.arrives(2);
+    let mut fixture = HookFixture::new();
+    fixture.text(HookEventKind::Start { afresh: true });
+    fixture.arrives(1);
+    fixture.arrives(2);
     let pushed = format!("<channel source=\"messaging\">… id {} …</channel>", id(1));
-    let text = scene.text(HookEventKind::Prompt(pushed)).unwrap();
+    let text = fixture.text(HookEventKind::Prompt(pushed)).unwrap();
     assert!(text.contains(id(2).as_str()) && !text.contains(id(1).as_str()));
-    assert_eq!(scene.acked()["ids"], json!([id(2), id(1)]));
+    assert_eq!(fixture.acked()["ids"], json!([id(2), id(1)]));
 }
 
 #[test]
 fn hook_shows_no_mail_after_a_messaging_tool_call() {
-    let mut scene = HookFixture::new();
-    scene.text(HookEventKind::Start { afresh: true });
-    scene.arrives(1);
-    assert_eq!(scene.text(HookEventKind::Tool { ours: true }), None);
-    assert!(scene.tool().is_some());
+    let mut fixture = HookFixture::new();
+    fixture.text(HookEventKind::Start { afresh: true });
+    fixture.arrives(1);
+    assert_eq!(fixture.text(HookEventKind::Tool { ours: true }), None);
+    assert!(fixture.tool().is_some());
 }
 
 #[test]
 fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
-    let mut scene = HookFixture::new();
-    scene.options.hold_stop = true;
-    scene.text(HookEventKind::Start { afresh: true });
-    scene.arrives(1);
-    assert_eq!(scene.stop(), None, "ordinary mail holds nothing");
-    scene.arrives(50);
-    assert_eq!(scene.stop(), None, "a task's request is no answer");
+    let mut fixture = HookFixture::new();
+    fixture.options.hold_stop = true;
+    fixture.text(HookEventKind::Start { afresh: true });
+    fixture.arrives(1);
+    assert_eq!(fixture.stop(), None, "ordinary mail holds nothing");
+    fixture.arrives(50);
+    assert_eq!(fixture.stop(), None, "a task's request is no answer");
     for n in 51..54 {
-        scene.arrives(n);
-        let document = scene.at(HookEventKind::Stop { going_on: false }, true).unwrap();
+        fixture.arrives(n);
+        let document = fixture.at(HookEventKind::Stop { going_on: false }, true).unwrap();
         assert_eq!(document.get("decision"), None, "the window would report a problem");
         assert!(
             document["hookSpecificOutput"]["additionalContext"]
@@ -255,28 +255,28 @@ fn a_stop_is_held_for_an_awaited_answer_three_times_until_the_person_writes() {
                 .unwrap()
                 .contains(id(n).as_str())
         );
-        assert_eq!(scene.text(HookEventKind::Stop { going_on: true }), None);
+        assert_eq!(fixture.text(HookEventKind::Stop { going_on: true }), None);
     }
-    scene.arrives(54);
-    assert_eq!(scene.stop(), None, "three times");
-    scene.arrives(55);
-    assert_eq!(scene.text(HookEventKind::Stop { going_on: true }), None, "it goes on already");
-    scene.prompt();
-    scene.arrives(56);
-    assert!(scene.stop().is_some());
+    fixture.arrives(54);
+    assert_eq!(fixture.stop(), None, "three times");
+    fixture.arrives(55);
+    assert_eq!(fixture.text(HookEventKind::Stop { going_on: true }), None, "it goes on already");
+    fixture.prompt();
+    fixture.arrives(56);
+    assert!(fixture.stop().is_some());
 }
 
 #[test]
 fn a_stop_is_not_held_for_a_task_that_waits_for_nothing_nor_without_being_asked_to() {
-    let mut scene = HookFixture::with("TASK_STATE_WORKING");
-    scene.options.hold_stop = true;
-    scene.text(HookEventKind::Start { afresh: true });
-    scene.arrives(51);
-    assert_eq!(scene.stop(), None);
-    let mut scene = HookFixture::new();
-    scene.text(HookEventKind::Start { afresh: true });
-    scene.arrives(51);
-    assert_eq!(scene.stop(), None);
+    let mut fixture = HookFixture::with("TASK_STATE_WORKING");
+    fixture.options.hold_stop = true;
+    fixture.text(HookEventKind::Start { afresh: true });
+    fixture.arrives(51);
+    assert_eq!(fixture.stop(), None);
+    let mut fixture = HookFixture::new();
+    fixture.text(HookEventKind::Start { afresh: true });
+    fixture.arrives(51);
+    assert_eq!(fixture.stop(), None);
 }
 
 #[test]
@@ -288,12 +288,12 @@ fn stop_is_blocked_for_mail_from_configured_senders() {
         ("bob/other", false),
         ("bob/api@x", false),
     ] {
-        let mut scene = HookFixture::new();
-        scene.options.hold_stop = true;
-        scene.options.hold_from = vec![SenderPattern::parse(who).unwrap()];
-        scene.text(HookEventKind::Start { afresh: true });
-        scene.arrives(1);
-        assert_eq!(scene.stop().is_some(), holds, "{who}");
+        let mut fixture = HookFixture::new();
+        fixture.options.hold_stop = true;
+        fixture.options.hold_from = vec![SenderPattern::parse(who).unwrap()];
+        fixture.text(HookEventKind::Start { afresh: true });
+        fixture.arrives(1);
+        assert_eq!(fixture.stop().is_some(), holds, "{who}");
     }
     assert_eq!(SenderPattern::parse("*"), None);
 }
@@ -334,9 +334,9 @@ fn hook_does_not_wait_for_an_unresponsive_daemon() {
             let event = HookEvent::new("c", "PostToolUse", HookEventKind::Tool { ours: false });
             let hook =
                 HookHandler { harness: Harness::Codex, place: &place, options: &options, event };
-            let scene = HookFixture::new();
+            let fixture = HookFixture::new();
             hook.handle_event(
-                || scene.session_file().pop(),
+                || fixture.session_file().pop(),
                 &mut |_| panic!("nothing is said"),
                 &mut SeededRandom::new(1),
             );
@@ -349,7 +349,7 @@ fn hook_does_not_wait_for_an_unresponsive_daemon() {
 #[test]
 fn an_event_goes_to_its_own_conversation_or_to_none() {
     let folder = tempfile::tempdir().unwrap();
-    let scene = HookFixture::new();
+    let fixture = HookFixture::new();
     let found = |conversations: &[Option<&str>]| {
         let mut all = Vec::new();
         for (n, conversation) in conversations.iter().enumerate() {
@@ -358,7 +358,7 @@ fn an_event_goes_to_its_own_conversation_or_to_none() {
             std::fs::write(&shown, text).unwrap();
             std::fs::set_permissions(&shown, std::os::unix::fs::PermissionsExt::from_mode(0o600))
                 .unwrap();
-            all.push(LoadedSessionFile { shown, ..scene.session_file().remove(0) });
+            all.push(LoadedSessionFile { shown, ..fixture.session_file().remove(0) });
         }
         all
     };
@@ -407,16 +407,16 @@ fn a_short_event_is_read_from_a_pipe_that_stays_open_and_a_long_one_whole() {
 
 #[test]
 fn only_codex_is_asked_for_its_window_in_the_transcript() {
-    let scene = HookFixture::new();
-    let place = Place::home(scene.daemon.home());
-    let transcript = scene.daemon.home().join("transcript");
+    let fixture = HookFixture::new();
+    let place = Place::home(fixture.daemon.home());
+    let transcript = fixture.daemon.home().join("transcript");
     std::fs::write(&transcript, r#"{"type": "session_meta", "payload": {"source": "exec"}}"#)
         .unwrap();
 
     for &harness in Harness::EVERY {
         let mut event = HookEvent::new("c", "x", HookEventKind::Interrupt);
         event.transcript = Some(transcript.clone());
-        let hook = HookHandler { harness, place: &place, options: &scene.options, event };
-        assert_eq!(hook.has_no_window(&scene.session_file()[0]), harness == Harness::Codex);
+        let hook = HookHandler { harness, place: &place, options: &fixture.options, event };
+        assert_eq!(hook.has_no_window(&fixture.session_file()[0]), harness == Harness::Codex);
     }
 }

@@ -32,8 +32,8 @@ fn json(output: &Output) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-/// Runs a relay with the protocol's limits for the duration of `talk`.
-fn with_relay<T>(genesis: GenesisPolicy, talk: impl FnOnce(SocketAddr) -> T) -> T {
+/// Runs a relay with the protocol's limits for the duration of `run`.
+fn with_relay<T>(genesis: GenesisPolicy, run: impl FnOnce(SocketAddr) -> T) -> T {
     let folder = tempfile::tempdir().unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let mut config = RelayServerConfig::loopback(folder.path().join("relay.db"));
@@ -46,7 +46,7 @@ fn with_relay<T>(genesis: GenesisPolicy, talk: impl FnOnce(SocketAddr) -> T) -> 
     let served = runtime.spawn(relay.serve(async move {
         let _ = stopped.await;
     }));
-    let result = talk(address);
+    let result = run(address);
     drop(stop);
     runtime.block_on(served).unwrap().unwrap();
     result
@@ -78,8 +78,8 @@ fn a_closed_loop_sends_everything_and_tells_it_second_by_second() {
     }
     assert!((0.0..=1.0).contains(&told["steal"].as_f64().unwrap()), "{told}");
     if cfg!(target_os = "linux") {
-        for moment in ["warm", "end"] {
-            let held = &told["relay"][moment];
+        for phase in ["warm", "end"] {
+            let held = &told["relay"][phase];
             assert!(held["residentBytes"].as_u64().unwrap() > 1 << 20, "{told}");
             assert!(held["openFiles"].as_u64().unwrap() > 5, "a socket for each machine: {told}");
         }

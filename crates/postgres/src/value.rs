@@ -75,9 +75,9 @@ mod tests {
 
     #[test]
     fn escaping_is_reversible_and_keeps_the_order() {
-        let letters = ["", "\0", "\u{1}", "\u{2}", "\u{3}", "a"];
+        let characters = ["", "\0", "\u{1}", "\u{2}", "\u{3}", "a"];
         let texts: Vec<String> = (0..216)
-            .map(|n| [letters[n % 6], letters[n / 6 % 6], letters[n / 36]].concat())
+            .map(|n| [characters[n % 6], characters[n / 6 % 6], characters[n / 36]].concat())
             .collect();
         for one in &texts {
             assert!(!escape(one).contains('\0'));

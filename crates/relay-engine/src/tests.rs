@@ -181,7 +181,7 @@ impl RelayEngineFixture {
     fn turn(&mut self, inputs: Vec<RelayInput>) {
         let released = self.relay.run_turn(self.now, inputs);
         let mut drained = BTreeMap::new();
-        let mut errands = Vec::new();
+        let mut jobs = Vec::new();
         for out in released {
             match out {
                 RelayEffect::Send { conn, text } => {
@@ -200,7 +200,7 @@ impl RelayEngineFixture {
                     self.seen.entry(conn).or_default().push(ObservedConnEvent::Terminated);
                 }
                 RelayEffect::Admitted { .. } => {}
-                RelayEffect::BackgroundJob(errand) => errands.push(errand),
+                RelayEffect::BackgroundJob(job) => jobs.push(job),
                 RelayEffect::Ready(why) => self.ready.push(why),
                 RelayEffect::Log(event) => self.logs.push(event),
             }
@@ -213,8 +213,8 @@ impl RelayEngineFixture {
         if !drained.is_empty() {
             self.turn(drained);
         }
-        if !errands.is_empty() {
-            self.run(errands);
+        if !jobs.is_empty() {
+            self.run(jobs);
         }
     }
 

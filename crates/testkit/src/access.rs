@@ -5,11 +5,11 @@
 
 mod cases;
 mod clients;
+mod endpoint;
 mod ledger;
 mod markers;
 mod messages;
 mod oracle;
-mod party;
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,10 +24,10 @@ use crate::scenario::SimReport;
 use crate::world::{SimClientId, SimWorld};
 use cases::{Case, Place};
 use clients::{ANNOUNCE, SETTLE};
+use endpoint::{CLEO, DESK, Endpoint, Flow, MessageKind};
 use ledger::Ledger;
 use messages::SentIds;
 use oracle::Limit;
-use party::{CLEO, DESK, Flow, MessageKind, Party};
 
 pub use cases::SEEDS_FOR_ALL_CASES;
 pub use ledger::Side;
@@ -56,11 +56,11 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> AccessReport {
     sim.create_team();
 
     for _ in 0..MIXED_CASES {
-        if let Some(case) = cases::random(&mut sim.dice) {
+        if let Some(case) = cases::random(&mut sim.rng) {
             sim.play(case, true);
         }
     }
-    for case in cases::for_seed(seed, &mut sim.dice) {
+    for case in cases::for_seed(seed, &mut sim.rng) {
         sim.play(case, false);
     }
     sim.into_report(seed)
@@ -68,9 +68,9 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> AccessReport {
 
 struct AccessSim {
     world: SimWorld,
-    dice: SimRng,
+    rng: SimRng,
     ledger: Ledger,
-    clients: BTreeMap<Party, SimClientId>,
+    clients: BTreeMap<Endpoint, SimClientId>,
     requests: u64,
     called: BTreeSet<String>,
     has_judge: bool,
@@ -85,7 +85,7 @@ impl AccessSim {
     fn new(seed: u64) -> Self {
         Self {
             world: SimWorld::new(seed),
-            dice: SimRng::stream(seed, 20),
+            rng: SimRng::stream(seed, 20),
             ledger: Ledger::default(),
             clients: BTreeMap::new(),
             requests: 0,
@@ -103,7 +103,7 @@ impl AccessSim {
         let Case { flow, place, limit } = case;
         let needs_judge = matches!(place, Place::AtJudge | Place::HeldByJudge)
             || matches!(limit, Limit::JudgeHolds | Limit::JudgeRefuses);
-        let keeps_judge = self.has_judge && self.dice.chance(80);
+        let keeps_judge = self.has_judge && self.rng.chance(80);
         self.set_judge(needs_judge || keeps_judge);
         let message = self.ledger.add(case, self.has_judge && oracle::is_judged(flow));
         self.world.note(|| format!("message {message}: {case:?}"));
@@ -135,8 +135,8 @@ impl AccessSim {
         self.release(message, case);
         self.deliver(message, flow, &sent);
         if limit == Limit::OffChannel {
-            self.repair_channel(Party::Person(CLEO));
-            self.repair_channel(Party::Person(DESK));
+            self.repair_channel(Endpoint::Person(CLEO));
+            self.repair_channel(Endpoint::Person(DESK));
         }
         self.ledger.finish(message);
         for limit in self.ledger.oracle.limits.clone() {
@@ -154,11 +154,11 @@ impl AccessSim {
             Place::Held => self.set_limit(Limit::AskRequest),
             Place::AtJudge => self.is_judge_paused = true,
             Place::HeldByJudge => self.set_limit(Limit::JudgeHolds),
-            Place::Queued if flow.to == Party::Share => {
+            Place::Queued if flow.to == Endpoint::Share => {
                 self.is_share_paused = true;
-                self.send_plain(Party::Remote(CLEO), Party::Share, json!({}));
+                self.send_plain(Endpoint::Remote(CLEO), Endpoint::Share, json!({}));
             }
-            Place::Queued if flow.to == Party::Offer => {}
+            Place::Queued if flow.to == Endpoint::Offer => {}
             Place::Queued => {
                 if let Some(client) = self.clients.remove(&flow.to) {
                     self.world.client_disconnect(client);
@@ -180,14 +180,14 @@ impl AccessSim {
             return;
         }
 
-        if limit != Limit::OffChannel && self.dice.chance(40) {
+        if limit != Limit::OffChannel && self.rng.chance(40) {
             self.lift_limit(limit);
         }
-        if let Some(extra) = self.dice.pick(&cases::EXTRA_LIMITS) {
+        if let Some(extra) = self.rng.pick(&cases::EXTRA_LIMITS) {
             self.set_limit(*extra);
             self.ledger.note_limits(message);
         }
-        if self.dice.chance(30) {
+        if self.rng.chance(30) {
             self.restart_desk();
         }
     }
@@ -201,7 +201,7 @@ impl AccessSim {
             Place::Relay => self.set_offline(DESK, false),
             Place::FullDisk => {
                 // A new connection writes before its mail arrives, so the disk fills at a random commit.
-                self.world.fill_disk(DESK, self.dice.below(30));
+                self.world.fill_disk(DESK, self.rng.below(30));
                 self.set_offline(DESK, false);
                 self.world.free_disk(DESK);
                 self.advance(35_000);
@@ -211,7 +211,7 @@ impl AccessSim {
                 self.world.set_link_dead(DESK, false);
                 self.set_offline(DESK, false);
             }
-            Place::Queued if !matches!(flow.to, Party::Share | Party::Offer) => {
+            Place::Queued if !matches!(flow.to, Endpoint::Share | Endpoint::Offer) => {
                 self.connect(flow.to)
             }
             Place::Read => self.ledger.expect_again(message),

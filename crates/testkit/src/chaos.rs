@@ -89,20 +89,20 @@ pub fn run(
     mut tell: impl FnMut(&str),
 ) -> Result<ChaosTestReport, TestRunError> {
     let began = Instant::now();
-    let mut house = ChaosTestCluster::start_team(plan)?;
-    let mut dice = SimRng::stream(plan.seed, 1);
+    let mut cluster = ChaosTestCluster::start_team(plan)?;
+    let mut rng = SimRng::stream(plan.seed, 1);
     let orders = [ChaosAgentControl::default(), ChaosAgentControl::default()];
     let mut kills = [0; 3];
     let (killed, ledgers) = thread::scope(|scope| {
         let agents: Vec<_> = (0..2)
             .zip(&orders)
             .map(|(who, orders)| {
-                let agent = ChaosAgent::new(who, house.daemons[who].home(), plan.seed);
+                let agent = ChaosAgent::new(who, cluster.daemons[who].home(), plan.seed);
                 scope.spawn(move || agent.work(orders))
             })
             .collect();
         let killed = (0..plan.rounds).try_for_each(|round| {
-            let victims = house.round(&mut dice, &orders)?;
+            let victims = cluster.round(&mut rng, &orders)?;
             for (count, victim) in kills.iter_mut().zip(victims) {
                 *count += u32::from(victim);
             }
@@ -118,16 +118,16 @@ pub fn run(
     });
     killed?;
     let mut sides = Vec::new();
-    for (ledger, daemon) in ledgers.into_iter().zip(&house.daemons) {
+    for (ledger, daemon) in ledgers.into_iter().zip(&cluster.daemons) {
         let ledger = ledger.map_err(|_| "an agent panicked")??;
         sides.push(ChaosParticipant::new(ledger, daemon.ipc()?)?);
     }
     tell("everything is up; what was accepted has to arrive");
     let mut report = invariants::settle_and_verify(sides)?;
-    for daemon in &mut house.daemons {
+    for daemon in &mut cluster.daemons {
         daemon.stop()?;
     }
-    house.relay.stop()?;
+    cluster.relay.stop()?;
     report.kills = kills;
     report.took = began.elapsed();
     Ok(report)
@@ -199,20 +199,20 @@ impl ChaosTestCluster {
     /// Lets the agents send, kills processes at a random moment, and restarts them.
     fn round(
         &mut self,
-        dice: &mut SimRng,
+        rng: &mut SimRng,
         orders: &[ChaosAgentControl; 2],
     ) -> Result<[bool; 3], TestRunError> {
         // Half of the kills hit a settled system. The others hit while it is still recovering from
         // the last round.
-        if dice.chance(50) {
+        if rng.chance(50) {
             self.wait_for_links()?;
         }
         for order in orders {
-            order.send(usize::try_from(dice.between(1, 3))?);
+            order.send(usize::try_from(rng.between(1, 3))?);
         }
         // This sleep only randomizes the moment of the kill.
-        thread::sleep(Duration::from_micros(dice.below(120_000)));
-        let victims = victims(dice);
+        thread::sleep(Duration::from_micros(rng.below(120_000)));
+        let victims = victims(rng);
         let [relay, first, second] = victims;
         if relay {
             self.relay.kill()?;
@@ -221,7 +221,7 @@ impl ChaosTestCluster {
             daemon.kill()?;
         }
         // The survivors keep sending while their peers are down.
-        thread::sleep(Duration::from_micros(dice.below(100_000)));
+        thread::sleep(Duration::from_micros(rng.below(100_000)));
         for (daemon, _) in self.daemons.iter_mut().zip([first, second]).filter(|(_, is)| *is) {
             daemon.restart()?;
         }
@@ -253,8 +253,8 @@ impl ChaosTestCluster {
 }
 
 /// Chooses which of the relay, the first daemon and the second daemon to kill. Usually only one.
-fn victims(dice: &mut SimRng) -> [bool; 3] {
-    match dice.below(10) {
+fn victims(rng: &mut SimRng) -> [bool; 3] {
+    match rng.below(10) {
         0..=2 => [true, false, false],
         3..=5 => [false, true, false],
         6..=7 => [false, false, true],

@@ -23,13 +23,13 @@ const VISITOR: usize = 3;
 /// Runs one seed. An odd one uses a key directory.
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
-    let mut dice = SimRng::stream(seed, 94);
-    let offsets = [(); 4].map(|()| dice.below(240_000).cast_signed() - 120_000);
+    let mut rng = SimRng::stream(seed, 94);
+    let offsets = [(); 4].map(|()| rng.below(240_000).cast_signed() - 120_000);
     let mut team = SimTeam::new(seed, seed % 2 == 1, &offsets);
     trace.into_iter().for_each(|trace| team.world.set_trace(trace));
     let mut sim = DeliverySim {
         team,
-        dice,
+        rng,
         posts: BTreeMap::new(),
         deleted: BTreeSet::new(),
         mail: 0,
@@ -37,15 +37,15 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
     };
 
     sim.start();
-    let holidaymaker = sim.dice.index(2 * VISITOR);
+    let holidaymaker = sim.rng.index(2 * VISITOR);
     let mut time_left = 80 * DAY_MS;
     for _ in 0..6 {
         sim.play_day(holidaymaker);
         let gaps = [60_000, 60_000, 2 * DAY_MS, 9 * DAY_MS, 21 * DAY_MS, 50 * DAY_MS];
-        let gap = sim.dice.pick(&gaps).map_or(0, |gap| time_left.min(*gap));
+        let gap = sim.rng.pick(&gaps).map_or(0, |gap| time_left.min(*gap));
         time_left -= gap;
         sim.team.pause(gap);
-        if sim.dice.chance(30) {
+        if sim.rng.chance(30) {
             sim.team.world.lose_relay_mail();
         }
     }
@@ -61,7 +61,7 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
 
 struct DeliverySim {
     team: SimTeam,
-    dice: SimRng,
+    rng: SimRng,
     /// The posts of the lasting members, by id.
     posts: BTreeMap<String, Post>,
     /// The posts that a device has deleted for itself.
@@ -104,11 +104,11 @@ impl DeliverySim {
     fn play_day(&mut self, holidaymaker: Option<usize>) {
         for _ in 0..20 {
             let Some(device) =
-                self.dice.index(VISITOR + 1).filter(|device| Some(*device) != holidaymaker)
+                self.rng.index(VISITOR + 1).filter(|device| Some(*device) != holidaymaker)
             else {
                 continue;
             };
-            match self.dice.below(12) {
+            match self.rng.below(12) {
                 _ if !self.team.running().contains(&device) => self.team.switch_on(device),
                 0 => self.team.switch_off(device),
                 1..=3 if device == CREATOR => self.change_members(),
@@ -116,12 +116,12 @@ impl DeliverySim {
                 6 => self.delete(device),
                 _ => self.post(device),
             }
-            if self.dice.chance(5)
-                && let Some(&device) = self.dice.pick(&self.team.running())
+            if self.rng.chance(5)
+                && let Some(&device) = self.rng.pick(&self.team.running())
             {
-                self.team.advance_with_full_disk(device, &mut self.dice);
+                self.team.advance_with_full_disk(device, &mut self.rng);
             }
-            let wait = self.dice.tail(100, 15_000);
+            let wait = self.rng.tail(100, 15_000);
             self.team.advance(wait);
         }
     }
@@ -146,7 +146,7 @@ impl DeliverySim {
     /// Posts as the person or their agent, and sometimes withdraws that. A device that lacks the channel refuses.
     fn post(&mut self, device: usize) {
         let seen = self.read(device).into_iter().map(|(id, _)| id).collect();
-        let id = if self.dice.chance(30) {
+        let id = if self.rng.chance(30) {
             self.team.call(
                 device,
                 "msg.send",
@@ -162,7 +162,7 @@ impl DeliverySim {
         };
         let (Some(Value::String(id)), true) = (id, device != VISITOR) else { return };
 
-        let is_withdrawn = self.dice.chance(15)
+        let is_withdrawn = self.rng.chance(15)
             && self.team.must(device, "message.withdraw", json!({"id": id})).is_object();
         self.posts.insert(id, Post { author: device, seen, is_withdrawn });
     }

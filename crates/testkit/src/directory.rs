@@ -79,11 +79,11 @@ impl SimulatedDirectory {
 /// Runs a background job in the simplest surroundings: the account service has its first key and no
 /// deletion feed, and no host answers a wake.
 pub(crate) fn answer(
-    errand: RelayBackgroundJob,
+    job: RelayBackgroundJob,
     witness: &mut Vec<WitnessLine>,
     split: &impl Split,
 ) -> BackgroundJobResult {
-    match errand {
+    match job {
         RelayBackgroundJob::Keys(document) => {
             BackgroundJobResult::Keys { document, text: Some(key_set(0).to_string().into_bytes()) }
         }

@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A directory simulation in progress.
 pub struct DirectorySim {
     seed: u64,
-    dice: SimRng,
+    rng: SimRng,
     now: Now,
     realm: Hash,
     process: DirectorySimProcess,
@@ -56,7 +56,7 @@ struct DirectorySimPerson {
 }
 
 /// The percentage of seeds that run as towns.
-const TOWNS: u64 = 8;
+const DIRECTORY_SIM_PERCENT: u64 = 8;
 const CITIZENS: u64 = 6;
 const SECOND: u64 = 1_000;
 const MINUTE: u64 = 60 * SECOND;
@@ -67,14 +67,14 @@ impl DirectorySim {
     /// Whether a seed runs as a town simulation.
     #[must_use]
     pub fn is_of(seed: u64) -> bool {
-        SimRng::stream(seed, 8).chance(TOWNS)
+        SimRng::stream(seed, 8).chance(DIRECTORY_SIM_PERCENT)
     }
 
     /// Sets a run up.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = SimRng::stream(seed, 9);
-        let epoch_key = SigningKey::from_seed(&random::bytes(&mut dice));
+        let mut rng = SimRng::stream(seed, 9);
+        let epoch_key = SigningKey::from_seed(&random::bytes(&mut rng));
         let mut violations = Vec::new();
         let realm =
             directory_realm_id(process::RELAY, external_services::ISSUER, epoch_key.machine());
@@ -99,7 +99,7 @@ impl DirectorySim {
             violations,
             fingerprint: 0xCBF2_9CE4_8422_2325,
             trace: None,
-            dice,
+            rng,
         }
     }
 
@@ -113,14 +113,14 @@ impl DirectorySim {
     pub fn run(mut self) -> SimReport {
         self.start();
         let mut auditor = self.new_auditor();
-        for _ in 0..self.dice.between(40, 120) {
+        for _ in 0..self.rng.between(40, 120) {
             self.toggle_fault();
             self.random_action();
             let wait =
                 [0, 0, 0, 300, SECOND, 6 * SECOND, 6 * SECOND, MINUTE, 12 * MINUTE, 7 * HOUR];
-            let wait = self.dice.pick(&wait).copied().unwrap_or(0);
+            let wait = self.rng.pick(&wait).copied().unwrap_or(0);
             self.advance(wait);
-            if self.dice.chance(30) {
+            if self.rng.chance(30) {
                 self.read_random_person();
                 if let Some(auditor) = &mut auditor {
                     self.audit_honest_directory(auditor);
@@ -149,15 +149,15 @@ impl DirectorySim {
 
     /// Randomly injects or clears a fault in the directory's environment.
     fn toggle_fault(&mut self) {
-        match self.dice.below(100) {
+        match self.rng.below(100) {
             0..6 => self.outside.down = !self.outside.down,
             6..9 => self.outside.renew_key(),
             9..12 => self.outside.witness_fails = !self.outside.witness_fails,
             12..24 => {
                 // The process dies within the next few steps, whatever those are.
-                self.process.fuse = Some(self.dice.below(12));
+                self.process.fuse = Some(self.rng.below(12));
             }
-            24..32 => self.process.fail_a_write(self.dice.below(12), &mut self.dice),
+            24..32 => self.process.fail_a_write(self.rng.below(12), &mut self.rng),
             _ => {}
         }
     }
@@ -275,20 +275,20 @@ mod tests {
 
     #[test]
     fn simulated_directory_verifiably_erases_all_deleted_accounts() {
-        let mut town = DirectorySim::new(1);
-        town.start();
-        for at in 0..town.citizens.len() {
+        let mut sim = DirectorySim::new(1);
+        sim.start();
+        for at in 0..sim.citizens.len() {
             let (account, person) = {
-                let citizen = &mut town.citizens[at];
+                let citizen = &mut sim.citizens[at];
                 citizen.leaves = true;
                 (citizen.account.clone(), citizen.person.clone())
             };
-            town.bind(&account, &person);
-            town.outside.deleted.push(account);
+            sim.bind(&account, &person);
+            sim.outside.deleted.push(account);
         }
-        assert_eq!(town.promised.len() as u64, CITIZENS);
-        town.heal();
-        assert_eq!(town.final_checks() as u64, CITIZENS);
-        assert_eq!(town.violations, Vec::<String>::new());
+        assert_eq!(sim.promised.len() as u64, CITIZENS);
+        sim.heal();
+        assert_eq!(sim.final_checks() as u64, CITIZENS);
+        assert_eq!(sim.violations, Vec::<String>::new());
     }
 }

@@ -26,7 +26,7 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<ExchangeS
     trace.into_iter().for_each(|trace| team.world.set_trace(trace));
     let mut sim = ExchangeSim {
         team,
-        dice: SimRng::stream(seed, 95),
+        rng: SimRng::stream(seed, 95),
         open: BTreeSet::new(),
         unfinished: BTreeMap::new(),
         can_be_woken: [true; 2],
@@ -61,7 +61,7 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<ExchangeS
 
 struct ExchangeSim {
     team: SimTeam,
-    dice: SimRng,
+    rng: SimRng,
     /// The questions and tasks whose asker has not read an outcome.
     open: BTreeSet<String>,
     /// What the owner's agent has read and not answered, by question or task.
@@ -81,7 +81,7 @@ fn shared_id(exchange: &OpenExchange) -> String {
 impl ExchangeSim {
     fn start(&mut self) {
         for (device, other) in [(ASKER, OWNER), (OWNER, ASKER)] {
-            let ask = if self.dice.chance(50) { "open" } else { "request" };
+            let ask = if self.rng.chance(50) { "open" } else { "request" };
             let grant = json!({"subject": {"person": self.team.persons[other]}, "chat": "open", "ask": ask});
             self.team.must(device, "grant.set", grant);
             self.team.must(
@@ -96,23 +96,23 @@ impl ExchangeSim {
 
     /// Sends up to three requests, under conditions that may keep them from being answered.
     fn open_exchanges(&mut self) {
-        self.can_be_woken = [(); 2].map(|()| self.dice.chance(80));
+        self.can_be_woken = [(); 2].map(|()| self.rng.chance(80));
         self.set_agent_state(OWNER, "idle");
-        if self.dice.chance(20) {
+        if self.rng.chance(20) {
             self.close_owners_agent();
         }
         self.team.advance(10_000);
         // A key directory refuses mail at once while it cannot look its recipient up.
-        let is_cut_off = !self.team.persons[ASKER].starts_with("p_") && self.dice.chance(20);
+        let is_cut_off = !self.team.persons[ASKER].starts_with("p_") && self.rng.chance(20);
         self.team.world.set_cut_off(ASKER, is_cut_off);
         self.team.advance(5_000);
 
-        let person_percent = if self.dice.chance(30) { 80 } else { 10 };
-        for _ in 0..=self.dice.below(3) {
-            let key = if self.dice.chance(70) { MAILBOX_KEY } else { AGENT_KEY };
-            let agent = if self.dice.chance(person_percent) { "cli" } else { "shop" };
+        let person_percent = if self.rng.chance(30) { 80 } else { 10 };
+        for _ in 0..=self.rng.below(3) {
+            let key = if self.rng.chance(70) { MAILBOX_KEY } else { AGENT_KEY };
+            let agent = if self.rng.chance(person_percent) { "cli" } else { "shop" };
             let mut params = json!({"key": key, "to": format!("{}/{agent}", self.team.persons[OWNER]), "parts": [{"text": "Which port?"}]});
-            if agent == "shop" && self.dice.chance(40) {
+            if agent == "shop" && self.rng.chance(40) {
                 params["kind"] = "task".into();
             } else {
                 params["metadata"] = json!({REPLY_EXTENSION: {"required": false}});
@@ -148,7 +148,7 @@ impl ExchangeSim {
                     .map(|exchange| (device, exchange)),
             );
         }
-        let Some(&(device, exchange)) = self.dice.pick(&steps) else { return false };
+        let Some(&(device, exchange)) = self.rng.pick(&steps) else { return false };
         self.states.insert(exchange.state);
         self.move_on(device, exchange);
 
@@ -194,8 +194,8 @@ impl ExchangeSim {
     fn move_on(&mut self, device: usize, exchange: &OpenExchange) {
         match exchange.next_step() {
             Some(ExchangeStep::Allow) => {
-                let answer = if self.dice.chance(80) {
-                    json!({"id": exchange.id, "answer": "once", "followUps": self.dice.chance(50)})
+                let answer = if self.rng.chance(80) {
+                    json!({"id": exchange.id, "answer": "once", "followUps": self.rng.chance(50)})
                 } else {
                     json!({"id": exchange.id, "answer": "decline"})
                 };

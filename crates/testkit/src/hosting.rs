@@ -66,8 +66,8 @@ impl HostIncident {
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
     let mut sim = HostingSim::new(seed, trace, false);
     sim.play(HostIncident::of_seed(seed));
-    if sim.team.violations.is_empty() && sim.dice.chance(50) {
-        let incident = HostIncident::of_seed(sim.dice.roll());
+    if sim.team.violations.is_empty() && sim.rng.chance(50) {
+        let incident = HostIncident::of_seed(sim.rng.roll());
         sim.play(incident);
     }
     sim.into_report(seed)
@@ -83,7 +83,7 @@ pub fn run_undefended(seed: u64) -> SimReport {
 
 struct HostingSim {
     team: SimTeam,
-    dice: SimRng,
+    rng: SimRng,
     /// Each person's present device. Somebody who was removed has none.
     devices: [Option<usize>; PEOPLE],
     /// The person who hosts the team.
@@ -108,7 +108,7 @@ impl HostingSim {
 
         let mut sim = Self {
             team,
-            dice: SimRng::stream(seed, 107),
+            rng: SimRng::stream(seed, 107),
             devices: std::array::from_fn(Some),
             host: 0,
             line: Value::Null,
@@ -157,7 +157,7 @@ impl HostingSim {
         }
 
         self.pass_days(None);
-        if self.dice.chance(15) {
+        if self.rng.chance(15) {
             self.may_fork |= self.remove_member();
         }
         self.repair_and_check(None);
@@ -166,7 +166,7 @@ impl HostingSim {
     fn restore_host(&mut self, is_snapshot: bool) {
         let Some(backup) = self.copy_host() else { return };
         self.pass_days(None);
-        if self.dice.chance(50) {
+        if self.rng.chance(50) {
             self.remove_member();
         }
 
@@ -194,13 +194,13 @@ impl HostingSim {
     fn replace_host(&mut self) {
         let old_host = self.host;
         self.pass_days(None);
-        if self.dice.chance(30) {
+        if self.rng.chance(30) {
             self.remove_member();
         }
 
         let new_host = 1 - old_host;
         let present: Vec<_> = (0..PEOPLE)
-            .filter(|&person| person == new_host || (person != old_host && self.dice.chance(70)))
+            .filter(|&person| person == new_host || (person != old_host && self.rng.chance(70)))
             .collect();
         self.begin_day(&present);
         self.start_hosting(new_host, true);
@@ -226,10 +226,10 @@ impl HostingSim {
 
     /// Plays one or two days, on which keys come due. Some people are away, and `absent` always is.
     fn pass_days(&mut self, absent: Option<usize>) {
-        for _ in 0..=self.dice.below(2) {
+        for _ in 0..=self.rng.below(2) {
             let present: Vec<_> = (0..PEOPLE)
                 .filter(|&person| {
-                    Some(person) != absent && (person == self.host || self.dice.chance(75))
+                    Some(person) != absent && (person == self.host || self.rng.chance(75))
                 })
                 .collect();
             self.begin_day(&present);
@@ -243,7 +243,7 @@ impl HostingSim {
 
     /// Lets a night or more than a week pass, and switches these people's computers on in any order.
     fn begin_day(&mut self, present: &[usize]) {
-        let days = if self.dice.chance(50) { 1 } else { 8 };
+        let days = if self.rng.chance(50) { 1 } else { 8 };
         self.team.pause(days * DAY_MS);
         self.team.world.take_tapped();
         self.team.world.note(|| format!("day: {days} later, with {present:?}"));
@@ -251,10 +251,10 @@ impl HostingSim {
         let mut devices: Vec<_> =
             present.iter().filter_map(|person| self.devices[*person]).collect();
         devices.extend(self.duplicate);
-        devices.sort_by_cached_key(|_| self.dice.roll());
+        devices.sort_by_cached_key(|_| self.rng.roll());
         for device in devices {
             self.team.switch_on(device);
-            self.team.advance(self.dice.below(20_000));
+            self.team.advance(self.rng.below(20_000));
         }
     }
 
@@ -276,7 +276,7 @@ impl HostingSim {
     fn start_hosting(&mut self, person: usize, is_takeover: bool) {
         let device = self.device(person);
         let url = self.team.world.host_relay(device, is_takeover);
-        let pin = Hash::from_bytes(&messaging_core::random::bytes(&mut self.dice));
+        let pin = Hash::from_bytes(&messaging_core::random::bytes(&mut self.rng));
 
         self.host = person;
         self.line = json!({"relayKey": pin, "params": {"relay": url}});

@@ -139,7 +139,7 @@ pub struct LargeDirectoryOutput {
     /// The frames to send, each with its connection.
     pub texts: Vec<(ConnId, Arc<str>)>,
     /// The jobs to run outside the engine.
-    pub errands: Vec<RelayBackgroundJob>,
+    pub jobs: Vec<RelayBackgroundJob>,
 }
 
 /// A directory over a store on disk.
@@ -191,7 +191,7 @@ impl LargeDirectory {
         for out in self.engine.run_turn(now, inputs) {
             match out {
                 RelayEffect::Send { conn, text } => said.texts.push((conn, text)),
-                RelayEffect::BackgroundJob(errand) => said.errands.push(errand),
+                RelayEffect::BackgroundJob(job) => said.jobs.push(job),
                 RelayEffect::Close { conn, .. } | RelayEffect::Terminate { conn } => {
                     self.preparers.remove(&conn);
                 }
@@ -203,8 +203,8 @@ impl LargeDirectory {
             .map(|(conn, text)| RelayInput::Drained { conn: *conn, bytes: text.len() })
             .collect();
         if !drained.is_empty() {
-            said.errands.extend(self.engine.run_turn(now, drained).into_iter().filter_map(|out| {
-                if let RelayEffect::BackgroundJob(errand) = out { Some(errand) } else { None }
+            said.jobs.extend(self.engine.run_turn(now, drained).into_iter().filter_map(|out| {
+                if let RelayEffect::BackgroundJob(job) = out { Some(job) } else { None }
             }));
         }
         said
@@ -219,11 +219,11 @@ impl LargeDirectory {
 
     /// Runs one turn and all background jobs that result from it. Returns the frames sent.
     fn turn_and_run(&mut self, now: Now, inputs: Vec<RelayInput>) -> Vec<(ConnId, Arc<str>)> {
-        let LargeDirectoryOutput { mut texts, mut errands } = self.turn(now, inputs);
-        while let Some(errand) = errands.pop() {
-            let said = self.turn(now, vec![RelayInput::Answer(run(errand))]);
+        let LargeDirectoryOutput { mut texts, mut jobs } = self.turn(now, inputs);
+        while let Some(job) = jobs.pop() {
+            let said = self.turn(now, vec![RelayInput::Answer(run(job))]);
             texts.extend(said.texts);
-            errands.extend(said.errands);
+            jobs.extend(said.jobs);
         }
         texts
     }
@@ -301,8 +301,8 @@ impl LargeDirectory {
 /// Runs one of the engine's external jobs locally, in place of the relay's I/O layer and the
 /// services it contacts.
 #[must_use]
-pub fn run(errand: RelayBackgroundJob) -> BackgroundJobResult {
-    directory::answer(errand, &mut Vec::new(), &TwoThreadSplitter::default())
+pub fn run(job: RelayBackgroundJob) -> BackgroundJobResult {
+    directory::answer(job, &mut Vec::new(), &TwoThreadSplitter::default())
 }
 
 #[cfg(test)]

@@ -77,11 +77,11 @@ pub fn run_directory(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport 
 /// Runs a seed as a town, regardless of what [`run`] would choose.
 #[must_use]
 pub fn run_directory_sim(seed: u64, trace: Option<fn(&str)>) -> scenario::SimReport {
-    let mut town = directory_sim::DirectorySim::new(seed);
+    let mut sim = directory_sim::DirectorySim::new(seed);
     if let Some(trace) = trace {
-        town.set_trace(trace);
+        sim.set_trace(trace);
     }
-    town.run()
+    sim.run()
 }
 
 /// Runs a seed as a device's lifecycle, regardless of what [`run`] would choose.

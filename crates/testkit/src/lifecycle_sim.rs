@@ -24,10 +24,10 @@ use std::collections::BTreeSet;
 /// A lifecycle simulation in progress.
 pub struct LifecycleSim {
     seed: u64,
-    dice: SimRng,
+    rng: SimRng,
     world: SimWorld,
-    seats: Vec<LifecycleSimDevice>,
-    letters: SimMessageTracker,
+    devices: Vec<LifecycleSimDevice>,
+    tracker: SimMessageTracker,
     fate: SimIncident,
     requests: i64,
     /// The response to the pending request.
@@ -76,14 +76,14 @@ impl LifecycleSim {
     /// Sets a run up.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut dice = SimRng::stream(seed, 7);
-        let fate = SimIncident::of(seed, &mut dice);
+        let mut rng = SimRng::stream(seed, 7);
+        let fate = SimIncident::of(seed, &mut rng);
         Self {
             seed,
-            dice,
+            rng,
             world: SimWorld::new(seed),
-            seats: Vec::new(),
-            letters: SimMessageTracker::default(),
+            devices: Vec::new(),
+            tracker: SimMessageTracker::default(),
             fate,
             requests: 0,
             answer: None,
@@ -107,10 +107,10 @@ impl LifecycleSim {
     #[must_use]
     pub fn run(mut self) -> SimReport {
         self.create_team();
-        let sittings = self.dice.between(8, 16);
-        let turn = self.dice.between(3, sittings - 3);
+        let sittings = self.rng.between(8, 16);
+        let turn = self.rng.between(3, sittings - 3);
         for number in 0..sittings {
-            let gap = *self.dice.pick(&[6 * HOUR, DAY, DAY, 2 * DAY, 4 * DAY]).unwrap_or(&DAY);
+            let gap = *self.rng.pick(&[6 * HOUR, DAY, DAY, 2 * DAY, 4 * DAY]).unwrap_or(&DAY);
             self.sleep(gap);
             if number == turn {
                 self.apply_incident();
@@ -122,7 +122,7 @@ impl LifecycleSim {
         }
         self.recover();
         self.verify_losses_reported();
-        let (promised, arrived) = self.letters.counts();
+        let (promised, arrived) = self.tracker.counts();
         SimReport {
             seed: self.seed,
             violations: self.world.watch.violations().to_vec(),
@@ -159,16 +159,16 @@ impl LifecycleSim {
                 }
             }
             SimObservation::Hung(client) => {
-                for seat in &mut self.seats {
-                    seat.client = seat.client.filter(|held| *held != client);
-                    seat.agent = seat.agent.filter(|held| *held != client);
+                for device in &mut self.devices {
+                    device.client = device.client.filter(|held| *held != client);
+                    device.agent = device.agent.filter(|held| *held != client);
                 }
                 self.hung.push(client);
             }
             // A process that crashes during a sitting restarts in the same sitting.
-            SimObservation::Down(party) if !self.closing => {
-                let delay = self.dice.tail(300, 5_000);
-                self.world.start(party, delay);
+            SimObservation::Down(process) if !self.closing => {
+                let delay = self.rng.tail(300, 5_000);
+                self.world.start(process, delay);
             }
             SimObservation::Down(_)
             | SimObservation::Up(_)
@@ -202,8 +202,8 @@ impl LifecycleSim {
     }
 
     /// Sends a request on a device's admin socket.
-    fn ask_at(&mut self, seat: usize, method: &str, params: Value) -> Result<Value, String> {
-        let client = self.seats.get(seat).and_then(|held| held.client);
+    fn ask_at(&mut self, device: usize, method: &str, params: Value) -> Result<Value, String> {
+        let client = self.devices.get(device).and_then(|held| held.client);
         client.map_or(Err("lost".to_owned()), |client| self.ask(client, method, params))
     }
 }

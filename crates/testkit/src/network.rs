@@ -80,7 +80,7 @@ struct SimLink {
 /// All connections in a simulation.
 #[derive(Debug)]
 pub struct SimNetwork {
-    dice: SimRng,
+    rng: SimRng,
     links: BTreeMap<SimLinkId, SimLink>,
     made: SimLinkId,
     cut_off: BTreeSet<usize>,
@@ -95,9 +95,9 @@ const SILENCE: u64 = 90_000;
 impl SimNetwork {
     /// A network without connections.
     #[must_use]
-    pub fn new(dice: SimRng) -> Self {
+    pub fn new(rng: SimRng) -> Self {
         Self {
-            dice,
+            rng,
             links: BTreeMap::new(),
             made: 0,
             cut_off: BTreeSet::new(),
@@ -136,7 +136,7 @@ impl SimNetwork {
         if self.cut_off.contains(&machine) || !relay_up {
             link.over.insert(SimLinkEnd::Relay);
             self.links.insert(id, link);
-            let wait = if relay_up { self.dice.between(1_000, 10_000) } else { 1 };
+            let wait = if relay_up { self.rng.between(1_000, 10_000) } else { 1 };
             agenda.after(
                 wait,
                 InTransitEvent {
@@ -189,16 +189,16 @@ impl SimNetwork {
         }
         // Half of the time, delay the break so that data already in flight can arrive.
         let machine = held.machine;
-        held.broken = Some(if self.dice.chance(50) { now } else { now + self.dice.between(1, 50) });
+        held.broken = Some(if self.rng.chance(50) { now } else { now + self.rng.between(1, 50) });
         let open: Vec<SimLinkEnd> = [SimLinkEnd::Daemon, SimLinkEnd::Relay]
             .into_iter()
             .filter(|end| !held.over.contains(end))
             .collect();
         for end in open {
-            let notice = match self.dice.below(3) {
+            let notice = match self.rng.below(3) {
                 0 => 1,
-                1 => self.dice.between(10, 5_000),
-                _ => self.dice.between(5_000, SILENCE),
+                1 => self.rng.between(10, 5_000),
+                _ => self.rng.between(5_000, SILENCE),
             };
             agenda.after(
                 notice,
@@ -243,7 +243,7 @@ impl SimNetwork {
             .collect();
         for (link, machine) in links {
             let wait =
-                if silently { self.dice.between(1_000, SILENCE) } else { self.dice.between(1, 20) };
+                if silently { self.rng.between(1_000, SILENCE) } else { self.rng.between(1, 20) };
             let to = end.other();
             agenda.after(
                 wait,
@@ -282,7 +282,7 @@ impl SimNetwork {
             return;
         }
         let quality = self.quality.get(&link.machine).copied().unwrap_or(FAST);
-        let wanted = agenda.now() + self.dice.tail(quality.delay, quality.worst);
+        let wanted = agenda.now() + self.rng.tail(quality.delay, quality.worst);
         let at = wanted.max(link.busy.get(&to).copied().unwrap_or(0));
         // A stream has no gaps, so all data after a loss is lost too.
         link.busy.insert(to, at);

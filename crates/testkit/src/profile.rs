@@ -57,10 +57,10 @@ impl SimProfile {
     /// The profile of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let mut dice = SimRng::stream(seed, 3);
-        let machines = usize::try_from(dice.between(2, 5)).unwrap_or(2);
-        let persons = usize::try_from(dice.between(2, machines as u64)).unwrap_or(2);
-        let delay = match dice.below(3) {
+        let mut rng = SimRng::stream(seed, 3);
+        let machines = usize::try_from(rng.between(2, 5)).unwrap_or(2);
+        let persons = usize::try_from(rng.between(2, machines as u64)).unwrap_or(2);
+        let delay = match rng.below(3) {
             0 => (1, 5),
             1 => (20, 200),
             _ => (50, 4_000),
@@ -68,9 +68,9 @@ impl SimProfile {
         let mut profile = Self {
             machines,
             persons,
-            actions: u32::try_from(dice.between(20, 120)).unwrap_or(20),
-            pace: *dice.pick(&[20, 300, 2_000]).unwrap_or(&300),
-            misfortune: *dice.pick(&[400, 1_500, 6_000]).unwrap_or(&1_500),
+            actions: u32::try_from(rng.between(20, 120)).unwrap_or(20),
+            pace: *rng.pick(&[20, 300, 2_000]).unwrap_or(&300),
+            misfortune: *rng.pick(&[400, 1_500, 6_000]).unwrap_or(&1_500),
             cuts: 0,
             partitions: 0,
             crashes: 0,
@@ -79,9 +79,9 @@ impl SimProfile {
             clock_jumps: 0,
             clock_reach: 120_000,
             delay,
-            team_acts: *dice.pick(&[3, 10, 25]).unwrap_or(&10),
-            large: *dice.pick(&[0, 5, 20]).unwrap_or(&5),
-            tasks: *dice.pick(&[0, 40, 80]).unwrap_or(&40),
+            team_acts: *rng.pick(&[3, 10, 25]).unwrap_or(&10),
+            large: *rng.pick(&[0, 5, 20]).unwrap_or(&5),
+            tasks: *rng.pick(&[0, 40, 80]).unwrap_or(&40),
             lingers: 0,
             away: 0,
             circle: false,
@@ -89,8 +89,8 @@ impl SimProfile {
             lie: None,
         };
         if profile.tasks > 0 {
-            profile.lingers = *dice.pick(&[5_000, 60_000, 200_000]).unwrap_or(&60_000);
-            profile.away = match dice.below(200) {
+            profile.lingers = *rng.pick(&[5_000, 60_000, 200_000]).unwrap_or(&60_000);
+            profile.away = match rng.below(200) {
                 0..2 => 8 * DAY_MS,
                 2..8 => DAY_MS + 3_600_000,
                 _ => 0,
@@ -102,7 +102,7 @@ impl SimProfile {
                 profile.persons = profile.persons.min(profile.machines);
             }
         }
-        match dice.below(9) {
+        match rng.below(9) {
             0 => profile.misfortune = 0,
             1 => profile.cuts = 100,
             2 => (profile.cuts, profile.partitions) = (50, 50),
@@ -125,14 +125,14 @@ impl SimProfile {
             }
         }
         // Use a separate random stream, so that other seeds are unaffected.
-        let mut dice = SimRng::stream(seed, 5);
-        if profile.away == 0 && dice.chance(CIRCLES) {
+        let mut rng = SimRng::stream(seed, 5);
+        if profile.away == 0 && rng.chance(CIRCLES) {
             profile.circle = true;
             profile.machines = 7;
             profile.persons = 3;
-            profile.actions = u32::try_from(dice.between(100, 220)).unwrap_or(100);
+            profile.actions = u32::try_from(rng.between(100, 220)).unwrap_or(100);
             profile.team_acts = 2;
-            profile.pace = *dice.pick(&[400, 1_500, 4_000]).unwrap_or(&1_500);
+            profile.pace = *rng.pick(&[400, 1_500, 4_000]).unwrap_or(&1_500);
             profile.large = 0;
         }
         profile.calm_clocks();
@@ -144,19 +144,19 @@ impl SimProfile {
     #[must_use]
     pub fn of_directory(seed: u64) -> Self {
         let mut profile = Self::of(seed);
-        let mut dice = SimRng::stream(seed, 11);
+        let mut rng = SimRng::stream(seed, 11);
         profile.directory = true;
-        profile.persons = usize::try_from(dice.between(2, 3)).unwrap_or(2);
+        profile.persons = usize::try_from(rng.between(2, 3)).unwrap_or(2);
         profile.machines = 2 * profile.persons;
-        profile.circle = dice.chance(40);
-        profile.team_acts = *dice.pick(&[3, 10]).unwrap_or(&3);
+        profile.circle = rng.chance(40);
+        profile.team_acts = *rng.pick(&[3, 10]).unwrap_or(&3);
         profile.away = 0;
         profile.large = 0;
         // Slow down: no device is bound until the first epochs are committed.
-        profile.pace = *dice.pick(&[700, 2_000, 4_000]).unwrap_or(&2_000);
+        profile.pace = *rng.pick(&[700, 2_000, 4_000]).unwrap_or(&2_000);
         profile.actions = profile.actions.max(60);
-        if dice.chance(LIARS) {
-            profile.lie = dice
+        if rng.chance(LIARS) {
+            profile.lie = rng
                 .pick(&[
                     SimMisbehaviorKind::Key,
                     SimMisbehaviorKind::Removal,

@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn same_seed_gives_the_same_random_draws() {
-        let draw = |mut dice: SimRng| (0..50).map(|_| dice.between(3, 9)).collect::<Vec<_>>();
+        let draw = |mut rng: SimRng| (0..50).map(|_| rng.between(3, 9)).collect::<Vec<_>>();
         assert_eq!(draw(SimRng::new(1)), draw(SimRng::new(1)));
         assert_ne!(draw(SimRng::new(1)), draw(SimRng::new(2)));
         assert_ne!(draw(SimRng::stream(1, 1)), draw(SimRng::stream(1, 2)));
@@ -91,9 +91,9 @@ mod tests {
 
     #[test]
     fn picking_from_an_empty_list_returns_none() {
-        let mut dice = SimRng::new(0);
-        assert_eq!(dice.pick::<u8>(&[]), None);
-        assert_eq!(dice.below(0), 0);
-        assert_eq!(dice.pick(&[7]), Some(&7));
+        let mut rng = SimRng::new(0);
+        assert_eq!(rng.pick::<u8>(&[]), None);
+        assert_eq!(rng.below(0), 0);
+        assert_eq!(rng.pick(&[7]), Some(&7));
     }
 }

@@ -56,11 +56,11 @@ pub struct SimReport {
 pub struct SimScenario {
     seed: u64,
     profile: SimProfile,
-    dice: SimRng,
+    rng: SimRng,
     world: SimWorld,
     /// The persons, by their names in the team or key directory.
     persons: Vec<String>,
-    seats: Vec<ScenarioDevice>,
+    devices: Vec<ScenarioDevice>,
     agents: Vec<agents::ScenarioAgent>,
     ledger: SimSendLedger,
     jobs: SimTaskTracker,
@@ -88,7 +88,7 @@ struct ScenarioDevice {
     label: String,
     /// The person's connection to the admin socket.
     client: Option<SimClientId>,
-    standing: teams::SimMembership,
+    membership: teams::SimMembership,
     /// The device's ID, once it has one.
     machine: Option<String>,
     /// A ticket that was handed to this person.
@@ -128,7 +128,7 @@ enum SimRequestPurpose {
     TeamAct,
     /// A device asks another device of the same person to approve it.
     Link {
-        seat: usize,
+        device: usize,
         by: usize,
     },
     /// A sign-in that a person must approve.
@@ -136,7 +136,7 @@ enum SimRequestPurpose {
     /// The keys of a device are replaced.
     Replace(usize),
     Welcome {
-        seat: usize,
+        device: usize,
         person: String,
     },
     Requests(usize),
@@ -193,10 +193,10 @@ impl SimScenario {
     fn of(seed: u64, profile: SimProfile) -> Self {
         let mut scenario = Self {
             seed,
-            dice: SimRng::stream(seed, 4),
+            rng: SimRng::stream(seed, 4),
             world: if profile.directory { SimWorld::hosted(seed) } else { SimWorld::new(seed) },
             persons: Vec::new(),
-            seats: Vec::new(),
+            devices: Vec::new(),
             agents: Vec::new(),
             ledger: SimSendLedger::default(),
             jobs: SimTaskTracker::default(),
@@ -270,24 +270,24 @@ impl SimScenario {
         self.persons = names.map(|name| self.world.name_of(name)).collect();
         for number in 0..self.profile.machines {
             // Offset the clocks by a few seconds, like real ones.
-            let offset = i64::try_from(self.dice.below(8_000)).unwrap_or(0) - 4_000;
+            let offset = i64::try_from(self.rng.below(8_000)).unwrap_or(0) - 4_000;
             let machine = self.world.add_home(offset);
             let (delay, worst) = self.profile.delay;
             let quality = crate::network::SimLinkLatency { delay, worst };
             self.world.network_mut().set_quality(machine, quality);
             let person = self.persons.get(number % self.profile.persons).cloned();
-            self.seats.push(ScenarioDevice {
+            self.devices.push(ScenarioDevice {
                 person: person.unwrap_or_default(),
                 label: format!("box-{number}"),
                 client: None,
-                standing: teams::SimMembership::Outside,
+                membership: teams::SimMembership::Outside,
                 machine: None,
                 ticket: None,
                 busy: false,
                 welcomed: Vec::new(),
             });
             self.schedule(2_000, ScheduledSimStep::Consent(number));
-            let delay = self.dice.below(500);
+            let delay = self.rng.below(500);
             self.world.start(SimProcessId::Daemon(machine), delay);
         }
         self.world.start(SimProcessId::Relay, 0);
@@ -299,14 +299,14 @@ impl SimScenario {
 
     fn observe(&mut self, happened: SimObservation) {
         match happened {
-            SimObservation::Up(SimProcessId::Daemon(seat)) => self.daemon_is_up(seat),
-            SimObservation::Down(party) if self.absence.is_of(party) => {}
-            SimObservation::Down(party) => {
+            SimObservation::Up(SimProcessId::Daemon(device)) => self.daemon_is_up(device),
+            SimObservation::Down(process) if self.absence.is_of(process) => {}
+            SimObservation::Down(process) => {
                 if !self.healed {
-                    let delay = self.dice.tail(300, 20_000);
-                    self.world.start(party, delay);
+                    let delay = self.rng.tail(300, 20_000);
+                    self.world.start(process, delay);
                 } else {
-                    self.world.start(party, 100);
+                    self.world.start(process, 100);
                 }
             }
             SimObservation::Line(client, line) => self.line(client, &line),
@@ -326,8 +326,8 @@ impl SimScenario {
             ScheduledSimStep::Act => self.random_action(),
             ScheduledSimStep::Misfortune => self.inject_fault(),
             ScheduledSimStep::Connect(agent) => self.agent_connects(agent),
-            ScheduledSimStep::Open(seat) => self.person_connects(seat),
-            ScheduledSimStep::Pursue(seat) => self.advance_join(seat),
+            ScheduledSimStep::Open(device) => self.person_connects(device),
+            ScheduledSimStep::Pursue(device) => self.advance_join(device),
             ScheduledSimStep::Take(agent, id) => self.take_item(agent, id),
             ScheduledSimStep::Read(agent, id) => self.read_item(agent, id),
             ScheduledSimStep::Work(agent, job) => self.work_on(agent, job),
@@ -335,12 +335,12 @@ impl SimScenario {
             ScheduledSimStep::Cancel(agent, job) => self.cancel_task(agent, job),
             ScheduledSimStep::Return => self.return_absent(),
             ScheduledSimStep::Heal(recovery) => self.recover(recovery),
-            ScheduledSimStep::Consent(seat) => self.update_consent(seat),
-            ScheduledSimStep::Lose(seat) => self.lose(seat),
-            ScheduledSimStep::Part(seat) => self.partition(seat),
-            ScheduledSimStep::Say(seat) => self.set_random_grant(seat),
-            ScheduledSimStep::Decide(seat, code) => self.decide(seat, &code),
-            ScheduledSimStep::Replace(seat) => self.replace(seat),
+            ScheduledSimStep::Consent(device) => self.update_consent(device),
+            ScheduledSimStep::Lose(device) => self.lose(device),
+            ScheduledSimStep::Part(device) => self.partition(device),
+            ScheduledSimStep::Say(device) => self.set_random_grant(device),
+            ScheduledSimStep::Decide(device, code) => self.decide(device, &code),
+            ScheduledSimStep::Replace(device) => self.replace(device),
         }
     }
 
@@ -359,25 +359,25 @@ impl SimScenario {
         self.last_act = self.world.now();
         self.maybe_go_offline();
         self.maybe_start_misbehavior();
-        if self.dice.chance(30) && self.invite_somebody() {
+        if self.rng.chance(30) && self.invite_somebody() {
             // No other action is possible until the persons have joined.
-        } else if self.profile.circle && self.dice.chance(75) {
+        } else if self.profile.circle && self.rng.chance(75) {
             self.random_chat_action();
-        } else if self.dice.chance(self.profile.team_acts) {
+        } else if self.rng.chance(self.profile.team_acts) {
             self.act_on_team();
         } else {
             self.act_as_agent();
         }
-        let wait = self.dice.tail(self.profile.pace, self.profile.pace * 4);
+        let wait = self.rng.tail(self.profile.pace, self.profile.pace * 4);
         self.schedule(wait, ScheduledSimStep::Act);
     }
 
-    fn daemon_is_up(&mut self, seat: usize) {
-        let delay = self.dice.tail(20, 1_500);
-        self.schedule(delay, ScheduledSimStep::Open(seat));
+    fn daemon_is_up(&mut self, device: usize) {
+        let delay = self.rng.tail(20, 1_500);
+        self.schedule(delay, ScheduledSimStep::Open(device));
         for agent in 0..self.agents.len() {
-            if self.agents.get(agent).is_some_and(|held| held.seat == seat && held.wants_in()) {
-                let delay = self.dice.tail(30, 2_000);
+            if self.agents.get(agent).is_some_and(|held| held.device == device && held.wants_in()) {
+                let delay = self.rng.tail(30, 2_000);
                 self.schedule(delay, ScheduledSimStep::Connect(agent));
             }
         }
@@ -412,9 +412,9 @@ impl SimScenario {
 
     /// Handles a closed connection, whose pending responses are lost.
     fn on_disconnected(&mut self, client: SimClientId) {
-        for seat in &mut self.seats {
-            if seat.client == Some(client) {
-                seat.client = None;
+        for device in &mut self.devices {
+            if device.client == Some(client) {
+                device.client = None;
             }
         }
         self.agent_disconnected(client);
@@ -441,17 +441,19 @@ impl SimScenario {
             }
             SimRequestPurpose::Take(id) => self.ledger.took(&id),
             SimRequestPurpose::Read(agent, id) => self.item_was_read(agent, &id),
-            SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
-                self.on_joined(seat, result)
+            SimRequestPurpose::Found(device) | SimRequestPurpose::Join(device) => {
+                self.on_joined(device, result)
             }
-            SimRequestPurpose::Look(seat) => self.on_status(seat, result),
+            SimRequestPurpose::Look(device) => self.on_status(device, result),
             SimRequestPurpose::Invite { to } => self.invited(to, result),
             SimRequestPurpose::Remove { target } => self.removed(target),
-            SimRequestPurpose::Link { seat, by } => self.approve_link(seat, by, result),
-            SimRequestPurpose::SignIn(seat) => self.schedule_sign_in(seat, result),
-            SimRequestPurpose::Replace(seat) => self.replaced(seat, result),
-            SimRequestPurpose::Welcome { seat, person } => self.record_allowed_person(seat, person),
-            SimRequestPurpose::Requests(seat) => self.requests_listed(seat, result),
+            SimRequestPurpose::Link { device, by } => self.approve_link(device, by, result),
+            SimRequestPurpose::SignIn(device) => self.schedule_sign_in(device, result),
+            SimRequestPurpose::Replace(device) => self.replaced(device, result),
+            SimRequestPurpose::Welcome { device, person } => {
+                self.record_allowed_person(device, person)
+            }
+            SimRequestPurpose::Requests(device) => self.requests_listed(device, result),
             SimRequestPurpose::Line(line) => self.circle.on_accepted(line, result),
             SimRequestPurpose::Subscribe(_)
             | SimRequestPurpose::Cancel
@@ -493,14 +495,14 @@ impl SimScenario {
                     self.world.watch.violation(format!("a cancel was refused: {code}"));
                 }
             }
-            SimRequestPurpose::Found(seat) | SimRequestPurpose::Join(seat) => {
-                self.on_join_refused(seat, code)
+            SimRequestPurpose::Found(device) | SimRequestPurpose::Join(device) => {
+                self.on_join_refused(device, code)
             }
-            SimRequestPurpose::Look(seat) => self.requery_status(seat),
-            SimRequestPurpose::Link { seat, .. } | SimRequestPurpose::SignIn(seat) => {
-                self.on_join_refused(seat, code)
+            SimRequestPurpose::Look(device) => self.requery_status(device),
+            SimRequestPurpose::Link { device, .. } | SimRequestPurpose::SignIn(device) => {
+                self.on_join_refused(device, code)
             }
-            SimRequestPurpose::Replace(seat) => self.not_replaced(seat, code),
+            SimRequestPurpose::Replace(device) => self.not_replaced(device, code),
             SimRequestPurpose::Take(..) | SimRequestPurpose::Read(..) => {
                 if !matches!(code, "internal" | "not_found" | "daemon_unavailable") {
                     self.world.watch.violation(format!("an inbox call was refused: {code}"));
@@ -520,12 +522,12 @@ impl SimScenario {
     fn unanswered(&mut self, asked: SimRequestPurpose) {
         match asked {
             SimRequestPurpose::Send(message) => self.send_unanswered(message),
-            SimRequestPurpose::Found(seat)
-            | SimRequestPurpose::Join(seat)
-            | SimRequestPurpose::Look(seat)
-            | SimRequestPurpose::Link { seat, .. }
-            | SimRequestPurpose::SignIn(seat) => self.requery_status(seat),
-            SimRequestPurpose::Replace(seat) => self.not_replaced(seat, "lost"),
+            SimRequestPurpose::Found(device)
+            | SimRequestPurpose::Join(device)
+            | SimRequestPurpose::Look(device)
+            | SimRequestPurpose::Link { device, .. }
+            | SimRequestPurpose::SignIn(device) => self.requery_status(device),
+            SimRequestPurpose::Replace(device) => self.not_replaced(device, "lost"),
             _ => {}
         }
     }

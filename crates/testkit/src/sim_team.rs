@@ -157,9 +157,9 @@ impl SimTeam {
     }
 
     /// Lets time pass while a device's disk fills, and then until the device has had time to recover.
-    pub(crate) fn advance_with_full_disk(&mut self, device: usize, dice: &mut SimRng) {
-        self.world.fill_disk(device, dice.below(30));
-        self.advance(dice.below(90_000));
+    pub(crate) fn advance_with_full_disk(&mut self, device: usize, rng: &mut SimRng) {
+        self.world.fill_disk(device, rng.below(30));
+        self.advance(rng.below(90_000));
         self.world.free_disk(device);
         self.advance(35_000);
     }

@@ -138,7 +138,7 @@ impl From<InTransitEvent> for SimWorldEvent {
 pub struct SimWorld {
     seed: u64,
     agenda: SimEventQueue<SimWorldEvent>,
-    dice: SimRng,
+    rng: SimRng,
     network: SimNetwork,
     relays: Vec<SimRelay>,
     /// The relay of each connection that does not lead to the server.
@@ -174,7 +174,7 @@ impl SimWorld {
         Self {
             seed,
             agenda: SimEventQueue::new(),
-            dice: SimRng::stream(seed, 1),
+            rng: SimRng::stream(seed, 1),
             network: SimNetwork::new(SimRng::stream(seed, 2)),
             relays: vec![SimRelay::new(RELAY_ORIGIN)],
             hosted_links: BTreeMap::new(),
@@ -246,14 +246,14 @@ impl SimWorld {
     }
 
     /// Starts a process `delay` ms from now; one that is up already is left alone.
-    pub fn start(&mut self, party: SimProcessId, delay: u64) {
-        self.agenda.after(delay, SimWorldEvent::Start(party));
+    pub fn start(&mut self, process: SimProcessId, delay: u64) {
+        self.agenda.after(delay, SimWorldEvent::Start(process));
     }
 
     /// Whether a process is up.
     #[must_use]
-    pub fn is_up(&self, party: SimProcessId) -> bool {
-        match party.index() {
+    pub fn is_up(&self, process: SimProcessId) -> bool {
+        match process.index() {
             SimProcessIndex::Relay(relay) => self.relays[relay].is_up(),
             SimProcessIndex::Daemon(machine) => {
                 self.daemons.get(machine).is_some_and(SimDaemon::is_up)
@@ -262,8 +262,8 @@ impl SimWorld {
     }
 
     /// Crashes a process: immediately if it has no queued input, otherwise in its next turn.
-    pub fn crash(&mut self, party: SimProcessId, crash: SimCrashPlan) {
-        let waits = match party.index() {
+    pub fn crash(&mut self, process: SimProcessId, crash: SimCrashPlan) {
+        let waits = match process.index() {
             SimProcessIndex::Relay(relay) => self.relays[relay].host.schedule_crash(crash),
             SimProcessIndex::Daemon(machine) => self
                 .daemons
@@ -271,13 +271,13 @@ impl SimWorld {
                 .is_some_and(|daemon| daemon.host.schedule_crash(crash)),
         };
         if !waits {
-            self.die(party, crash.silent);
+            self.die(process, crash.silent);
         }
     }
 
     /// Asks a process to stop gracefully.
-    pub fn stop(&mut self, party: SimProcessId) {
-        match party.index() {
+    pub fn stop(&mut self, process: SimProcessId) {
+        match process.index() {
             SimProcessIndex::Relay(relay) => {
                 self.relay_input(relay, messaging_relay_engine::RelayInput::Stop)
             }
@@ -288,8 +288,8 @@ impl SimWorld {
     }
 
     /// Makes chosen writes of a process's store fail from now on.
-    pub fn set_faults(&mut self, party: SimProcessId, faults: FaultPlan) {
-        match party.index() {
+    pub fn set_faults(&mut self, process: SimProcessId, faults: FaultPlan) {
+        match process.index() {
             SimProcessIndex::Relay(relay) => self.relays[relay].host.set_faults(faults),
             SimProcessIndex::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
@@ -318,8 +318,8 @@ impl SimWorld {
     }
 
     /// Sets a process's wall clock `offset` ms ahead of the true time.
-    pub fn set_clock(&mut self, party: SimProcessId, offset: i64) {
-        match party.index() {
+    pub fn set_clock(&mut self, process: SimProcessId, offset: i64) {
+        match process.index() {
             SimProcessIndex::Relay(relay) => self.relays[relay].host.clock.set(offset),
             SimProcessIndex::Daemon(machine) => {
                 if let Some(daemon) = self.daemons.get_mut(machine) {
@@ -368,21 +368,21 @@ impl SimWorld {
     fn handle_event(&mut self, event: SimWorldEvent) -> SimObservation {
         match event {
             SimWorldEvent::Carried(carried) => self.carried(carried),
-            SimWorldEvent::Turn(party, life) => {
-                return match party.index() {
+            SimWorldEvent::Turn(process, life) => {
+                return match process.index() {
                     SimProcessIndex::Relay(relay) => self.relay_turn(relay, life),
                     SimProcessIndex::Daemon(machine) => self.daemon_turn(machine, life),
                 };
             }
-            SimWorldEvent::Tick(party, life, at) => self.on_tick(party, life, at),
-            SimWorldEvent::Start(party) => return self.start_process(party),
+            SimWorldEvent::Tick(process, life, at) => self.on_tick(process, life, at),
+            SimWorldEvent::Start(process) => return self.start_process(process),
             SimWorldEvent::Written(machine, life) => self.file_written(machine, life),
             SimWorldEvent::Asked(client, line) => self.client_asked(client, &line),
             SimWorldEvent::Left(client) => self.client_left(client),
             SimWorldEvent::Line(client, line) => return SimObservation::Line(client, line),
             SimWorldEvent::Hung(client) => return SimObservation::Hung(client),
             SimWorldEvent::Reminder(what) => return SimObservation::Reminder(what),
-            SimWorldEvent::BackgroundJob(life, errand) => self.finish_background_job(life, *errand),
+            SimWorldEvent::BackgroundJob(life, job) => self.finish_background_job(life, *job),
             SimWorldEvent::Web(machine, life, id, answer) => {
                 self.web_answers(machine, life, id, answer)
             }
@@ -400,8 +400,8 @@ impl SimWorld {
         }
     }
 
-    fn on_tick(&mut self, party: SimProcessId, life: u32, at: SimTimeMs) {
-        match party.index() {
+    fn on_tick(&mut self, process: SimProcessId, life: u32, at: SimTimeMs) {
+        match process.index() {
             SimProcessIndex::Relay(relay) if self.relays[relay].host.expects_tick(life, at) => {
                 self.relay_input(relay, messaging_relay_engine::RelayInput::Tick);
             }
@@ -418,35 +418,35 @@ impl SimWorld {
         }
     }
 
-    fn start_process(&mut self, party: SimProcessId) -> SimObservation {
-        if self.is_up(party) {
+    fn start_process(&mut self, process: SimProcessId) -> SimObservation {
+        if self.is_up(process) {
             return SimObservation::Nothing;
         }
-        self.note(|| format!("{party:?}: starts"));
-        match party.index() {
+        self.note(|| format!("{process:?}: starts"));
+        match process.index() {
             SimProcessIndex::Relay(relay) => self.relay_starts(relay),
             SimProcessIndex::Daemon(machine) => self.daemon_starts(machine),
         }
-        if self.is_up(party) { SimObservation::Up(party) } else { SimObservation::Nothing }
+        if self.is_up(process) { SimObservation::Up(process) } else { SimObservation::Nothing }
     }
 
     /// Kills a process immediately.
-    fn die(&mut self, party: SimProcessId, silent: bool) {
-        self.note(|| format!("{party:?}: dies{}", if silent { " silently" } else { "" }));
-        match party.index() {
+    fn die(&mut self, process: SimProcessId, silent: bool) {
+        self.note(|| format!("{process:?}: dies{}", if silent { " silently" } else { "" }));
+        match process.index() {
             SimProcessIndex::Relay(relay) => self.relay_dies(relay, silent),
             SimProcessIndex::Daemon(machine) => self.daemon_dies(machine, silent),
         }
     }
 
     /// Returns the random generator for one incarnation of a process.
-    fn rng(&self, party: SimProcessId, life: u32) -> SeededRandom {
-        let number = match party.index() {
+    fn rng(&self, process: SimProcessId, life: u32) -> SeededRandom {
+        let number = match process.index() {
             SimProcessIndex::Relay(relay) => 1_000 * relay as u64,
             SimProcessIndex::Daemon(machine) => 1 + machine as u64,
         };
-        let mut dice = SimRng::stream(self.seed, 1_000 + number * 1_000_000 + u64::from(life));
-        SeededRandom::new(dice.roll())
+        let mut rng = SimRng::stream(self.seed, 1_000 + number * 1_000_000 + u64::from(life));
+        SeededRandom::new(rng.roll())
     }
 
     /// Mixes `text` and the current time into the fingerprint (FNV-1a).

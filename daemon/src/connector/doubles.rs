@@ -65,7 +65,7 @@ pub(crate) enum MockProxyBehavior {
     /// Tunnels to this port if the request contains this password.
     LeadsThe(u16, &'static str),
     /// Sends this response and disconnects.
-    Says(&'static str),
+    Responds(&'static str),
     /// Never responds.
     IsSilent,
 }
@@ -101,7 +101,7 @@ impl MockProxy {
                         client.write_all(auth_required_response).await.unwrap();
                         continue;
                     }
-                    MockProxyBehavior::Says(words) => {
+                    MockProxyBehavior::Responds(words) => {
                         client.write_all(words.as_bytes()).await.unwrap();
                         continue;
                     }

@@ -111,7 +111,7 @@ async fn proxy_failures_have_distinct_errors() {
         ("SSH-2.0-not-a-proxy\r\n", RelayLinkError::ProxyRefused),
         ("", RelayLinkError::ProxyRefused),
     ] {
-        let proxy = MockProxy::new(MockProxyBehavior::Says(words)).await;
+        let proxy = MockProxy::new(MockProxyBehavior::Responds(words)).await;
         let out =
             test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
         let end = outcome(out, "relay.test", 443).await.err().expect("no link");
@@ -136,7 +136,7 @@ async fn proxy_failures_have_distinct_errors() {
 async fn this_machine_is_reached_without_the_proxy() {
     let authority = TestCertAuthority::new();
     let relay = authority.relay(&["localhost"], |_| {}).await;
-    let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Responds("")).await;
     let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     outcome(out, "localhost", relay).await.expect("a link");
     assert!(proxy.received_requests().is_empty());

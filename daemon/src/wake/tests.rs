@@ -20,7 +20,7 @@ use crate::environment::DaemonEnvironment;
 /// How a mock service responds to a request.
 #[derive(Clone, Copy)]
 enum MockWakeBehavior {
-    Says(&'static str),
+    Prints(&'static str),
     /// Sends this and keeps the connection open.
     Holds(&'static str),
     /// Sends this repeatedly.
@@ -49,7 +49,7 @@ impl MockWakeService {
                 }
                 seen.lock().unwrap().push(String::from_utf8(request).unwrap());
                 match manner {
-                    MockWakeBehavior::Says(words) => {
+                    MockWakeBehavior::Prints(words) => {
                         client.write_all(words.as_bytes()).await.unwrap()
                     }
                     MockWakeBehavior::Holds(words) => {
@@ -102,7 +102,7 @@ async fn call(file: Option<&Path>, pid: u32) -> WakeAttemptOutcome {
 
 #[tokio::test]
 async fn wake_call_sends_the_specified_http_request() {
-    let double = MockWakeService::new(MockWakeBehavior::Says(
+    let double = MockWakeService::new(MockWakeBehavior::Prints(
         "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}",
     ))
     .await;
@@ -140,7 +140,7 @@ async fn an_answer_counts_by_its_status_and_nothing_else() {
         ("", WakeAttemptOutcome::Unreachable),
         ("SSH-2.0-x\r\n\r\n", WakeAttemptOutcome::Refused),
     ] {
-        let double = MockWakeService::new(MockWakeBehavior::Says(words)).await;
+        let double = MockWakeService::new(MockWakeBehavior::Prints(words)).await;
         assert_eq!(double.called().await, end, "{words}");
         assert_eq!(double.asked().len(), 1);
     }
@@ -148,10 +148,10 @@ async fn an_answer_counts_by_its_status_and_nothing_else() {
 
 #[tokio::test]
 async fn a_redirect_is_not_followed() {
-    let elsewhere = MockWakeService::new(MockWakeBehavior::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
+    let elsewhere = MockWakeService::new(MockWakeBehavior::Prints("HTTP/1.1 200 OK\r\n\r\n")).await;
     for status in ["301 Moved", "302 Found", "307 There", "308 There"] {
         let words = format!("HTTP/1.1 {status}\r\nlocation: {}/\r\n\r\n", elsewhere.url());
-        let double = MockWakeService::new(MockWakeBehavior::Says(words.leak())).await;
+        let double = MockWakeService::new(MockWakeBehavior::Prints(words.leak())).await;
         assert_eq!(double.called().await, WakeAttemptOutcome::Refused, "{status}");
     }
     assert!(elsewhere.asked().is_empty());
@@ -189,7 +189,7 @@ async fn a_service_that_is_slow_is_left_after_10_s() {
 
 #[tokio::test]
 async fn absent_wake_service_is_a_connection_failure() {
-    let double = MockWakeService::new(MockWakeBehavior::Says("")).await;
+    let double = MockWakeService::new(MockWakeBehavior::Prints("")).await;
     let nobody = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
     double.registers(&json!({"pid": std::process::id(), "url": format!("http://{nobody}")}));
     assert_eq!(double.called().await, WakeAttemptOutcome::Unreachable);
@@ -197,7 +197,7 @@ async fn absent_wake_service_is_a_connection_failure() {
 
 #[tokio::test]
 async fn wake_registration_must_be_private_and_from_a_live_process() {
-    let double = MockWakeService::new(MockWakeBehavior::Says("HTTP/1.1 200 OK\r\n\r\n")).await;
+    let double = MockWakeService::new(MockWakeBehavior::Prints("HTTP/1.1 200 OK\r\n\r\n")).await;
     let own = std::process::id();
     assert_eq!(call(None, own).await, WakeAttemptOutcome::NoRegistration);
     assert_eq!(

@@ -19,19 +19,19 @@ struct MockAccountService {
 }
 
 impl MockAccountService {
-    async fn new(says: &str, tls: Option<TlsAcceptor>) -> Self {
+    async fn new(response: &str, tls: Option<TlsAcceptor>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let asked = Arc::new(Mutex::new(Vec::new()));
         let seen = Arc::clone(&asked);
-        let says = says.to_owned();
+        let response = response.to_owned();
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
                 let request = match &tls {
-                    None => serve(stream, &says).await,
+                    None => serve(stream, &response).await,
                     Some(tls) => match tls.accept(stream).await {
-                        Ok(stream) => serve(stream, &says).await,
+                        Ok(stream) => serve(stream, &response).await,
                         Err(_) => continue,
                     },
                 };
@@ -47,13 +47,13 @@ impl MockAccountService {
 }
 
 /// Reads one request and answers it.
-async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, says: &str) -> String {
+async fn serve(mut stream: impl AsyncRead + AsyncWrite + Unpin, response: &str) -> String {
     let mut request = String::new();
     while !is_whole(&request) {
         request.push(char::from(stream.read_u8().await.unwrap()));
     }
     // Ignore errors, because the client disconnects once it has read enough.
-    let _ = stream.write_all(says.as_bytes()).await;
+    let _ = stream.write_all(response.as_bytes()).await;
     let _ = stream.shutdown().await;
     request
 }
@@ -87,9 +87,9 @@ async fn carried_out(
 #[tokio::test]
 async fn a_form_goes_to_the_account_service_and_its_answer_to_the_engine() {
     let authority = TestCertAuthority::new();
-    let says = "HTTP/1.1 429 Wait\r\nretry-after: 7\r\ncontent-length: 2\r\n\r\n{}";
+    let response = "HTTP/1.1 429 Wait\r\nretry-after: 7\r\ncontent-length: 2\r\n\r\n{}";
     let service =
-        MockAccountService::new(says, Some(authority.acceptor(&["localhost"], |_| {}))).await;
+        MockAccountService::new(response, Some(authority.acceptor(&["localhost"], |_| {}))).await;
     let url = format!("https://localhost:{}/device/token", service.port);
     let form = vec![("device_code", "a+b&c".to_owned()), ("client_id", "m".to_owned())];
     let answer = carried_out(
@@ -123,7 +123,7 @@ async fn an_account_service_is_reached_past_the_relay_links_proxy() {
 async fn loopback_account_service_is_reached_over_http_without_the_proxy() {
     let authority = TestCertAuthority::new();
     let service = MockAccountService::new(TOKEN, None).await;
-    let proxy = MockProxy::new(MockProxyBehavior::Says("")).await;
+    let proxy = MockProxy::new(MockProxyBehavior::Responds("")).await;
     let out = test_connector(Some(&format!("http://127.0.0.1:{}", proxy.port)), &authority.file());
     let answer = carried_out(get(format!("http://127.0.0.1:{}", service.port)), out).await;
     assert_eq!(answer.map(|answer| answer.status), Some(200));
@@ -134,11 +134,11 @@ async fn loopback_account_service_is_reached_over_http_without_the_proxy() {
 async fn a_redirect_is_an_answer_and_is_not_followed() {
     let authority = TestCertAuthority::new();
     let elsewhere = MockAccountService::new(TOKEN, None).await;
-    let says = format!(
+    let response = format!(
         "HTTP/1.1 302 There\r\nlocation: http://127.0.0.1:{}/\r\ncontent-length: 0\r\n\r\n",
         elsewhere.port
     );
-    let service = MockAccountService::new(&says, None).await;
+    let service = MockAccountService::new(&response, None).await;
     let url = format!("http://127.0.0.1:{}", service.port);
     let answer = carried_out(get(url), test_connector(None, &authority.file())).await;
     assert_eq!(answer.map(|answer| answer.status), Some(302));

@@ -106,7 +106,7 @@ impl DiskTestRelay {
     }
 
     /// Waits until `/readyz` returns `status` and mentions `why`.
-    async fn says(&self, status: u16, why: &str) {
+    async fn wait_for_readiness(&self, status: u16, why: &str) {
         let waited = async {
             loop {
                 let (said, _, body) = get(self.address, "/readyz").await;
@@ -284,17 +284,17 @@ async fn full_disk_refuses_writes_is_reported_and_recovers_once_freed() {
         return skip("this user may not mount a file system");
     };
     let load = DiskTestLoad::begin(&relay).await;
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     let filler = relay.inside.join("filler");
     fill(&filler);
-    relay.says(503, "store_failing").await;
+    relay.wait_for_readiness(503, "store_failing").await;
     let page = relay.page().await;
     assert_eq!((page.get("relay_store_failing"), page.get("relay_ready")), (1.0, 0.0));
     assert!(page.get("relay_store_errors_total") >= 1.0);
     assert_eq!(get(relay.address, "/healthz").await.0, 200, "it is alive");
     fs::remove_file(&filler).unwrap();
     let freed = Instant::now();
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     assert!(freed.elapsed() < Duration::from_secs(60));
     let events = relay.events_until_recovery();
     let failing = events.iter().find(|event| event["event"] == "store.failing").unwrap();
@@ -318,12 +318,12 @@ async fn relay_started_on_a_full_disk_serves_queued_mail_and_recovers() {
     let Some(relay) = DiskTestRelay::on_a_small_disk(&first) else {
         return skip("this user may not mount a file system");
     };
-    relay.says(503, "store_failing").await;
+    relay.wait_for_readiness(503, "store_failing").await;
     let mut link = WebSocketTestClient::login(&relay, &team.id, &bob.identity).await;
     let RelayFrame::Deliver(deliver) = link.next().await else { panic!("what waits is delivered") };
     assert_eq!(deliver.head().unwrap().id, id);
     fs::remove_file(relay.inside.join("filler")).unwrap();
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     // A backup process can read the database again.
     assert!(relay.db("-shm").exists());
 }
@@ -343,7 +343,7 @@ async fn relay_without_room_for_the_largest_envelope_is_not_ready() {
         let mut events =
             std::iter::from_fn(|| relay.lines.recv_timeout(Duration::from_secs(30)).ok());
         assert!(events.any(|line| line["event"] == "store.failing"), "{free_kib} KiB");
-        relay.says(503, "store_failing").await;
+        relay.wait_for_readiness(503, "store_failing").await;
     }
 }
 
@@ -352,12 +352,12 @@ async fn relay_without_room_for_the_largest_envelope_is_not_ready() {
 async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it() {
     let relay = DiskTestRelay::on_this_disk();
     let load = DiskTestLoad::begin(&relay).await;
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     for suffix in ["", "-wal", "-shm"] {
         fs::remove_file(relay.db(suffix)).unwrap();
     }
-    relay.says(503, "store_failing").await;
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(503, "store_failing").await;
+    relay.wait_for_readiness(200, "true").await;
     let events = relay.events_until_recovery();
     let failing = events.iter().find(|event| event["event"] == "store.failing").unwrap();
     assert_eq!(failing["error"], "gone", "{failing}");
@@ -374,7 +374,7 @@ async fn a_deleted_database_is_noticed_and_written_again_with_everything_in_it()
 async fn a_disk_that_becomes_read_only_is_a_state_too() {
     let relay = DiskTestRelay::on_this_disk();
     let load = DiskTestLoad::begin(&relay).await;
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     let files = [relay.db(""), relay.db("-wal")];
     let set = |flag| {
         let done = Command::new("chattr").arg(flag).args(&files).stderr(Stdio::null()).status();
@@ -383,9 +383,9 @@ async fn a_disk_that_becomes_read_only_is_a_state_too() {
     if !set("+i") {
         return skip("this user, or this file system, cannot make files immutable");
     }
-    relay.says(503, "store_failing").await;
+    relay.wait_for_readiness(503, "store_failing").await;
     assert!(set("-i"));
-    relay.says(200, "true").await;
+    relay.wait_for_readiness(200, "true").await;
     let events = relay.events_until_recovery();
     assert!(names(&events).contains(&"store.failing"), "{events:?}");
     assert!(load.end(relay).await > 0);

@@ -18,12 +18,12 @@ use crate::time::Ms;
 pub(crate) const NOW: Ms = Ms(1_700_000_004_000);
 
 /// A person with a device.
-pub(crate) struct Party {
+pub(crate) struct TestDevice {
     pub(crate) identity: Identity,
     pub(crate) end: End,
 }
 
-impl Party {
+impl TestDevice {
     pub(crate) fn new(person: &str, seed: u8) -> Self {
         let identity = Identity::from_secrets([seed; 32], [seed | 0x10; 32]);
         let end = End {
@@ -50,12 +50,12 @@ impl Party {
     }
 }
 
-pub(crate) fn alice() -> Party {
-    Party::new("alice", 1)
+pub(crate) fn alice() -> TestDevice {
+    TestDevice::new("alice", 1)
 }
 
-pub(crate) fn bob() -> Party {
-    Party::new("bob", 2)
+pub(crate) fn bob() -> TestDevice {
+    TestDevice::new("bob", 2)
 }
 
 pub(crate) fn realm() -> Hash {
@@ -70,8 +70,8 @@ pub(crate) fn anchor() -> Anchor {
 }
 
 /// Builds a realm view that contains these parties.
-pub(crate) fn view(parties: &[&Party]) -> TableView {
-    TableView::new(realm(), anchor(), parties.iter().map(|party| party.device()))
+pub(crate) fn view(test_devices: &[&TestDevice]) -> TableView {
+    TableView::new(realm(), anchor(), test_devices.iter().map(|test_device| test_device.device()))
 }
 
 pub(crate) fn id(text: &str) -> Ulid {
@@ -89,7 +89,7 @@ pub(crate) fn line(text: &str) -> Value {
 /// Returns a request to seal `payload` from a sender to a recipient, valid from [`NOW`] for seven
 /// days.
 pub(crate) fn request<'a>(
-    from: &'a Party,
+    from: &'a TestDevice,
     from_end: &'a End,
     to: &'a End,
     recipient: EncKey,
@@ -114,8 +114,8 @@ pub(crate) fn request<'a>(
 
 /// Returns a request to seal a message from one person to another.
 pub(crate) fn message_request<'a>(
-    from: &'a Party,
-    to: &'a Party,
+    from: &'a TestDevice,
+    to: &'a TestDevice,
     payload: &'a Value,
 ) -> SealRequest<'a> {
     request(from, &from.end, &to.end, *to.identity.enc.public(), SealedType::Message, payload)
@@ -130,8 +130,8 @@ pub(crate) fn sealed_line(text: &str) -> SealedEnvelope {
     seal(&request, [0x13; 32], [9; 12]).unwrap()
 }
 
-/// Returns a presence envelope from `party`.
-pub(crate) fn presence_of(party: &Party) -> Result<SealedEnvelope, Failure> {
+/// Returns a presence envelope from `test_device`.
+pub(crate) fn presence_of(test_device: &TestDevice) -> Result<SealedEnvelope, Failure> {
     let payload: PresencePayload = Draft {
         seq: PresenceSeq(1),
         label: Label::parse("desk").unwrap(),
@@ -144,20 +144,25 @@ pub(crate) fn presence_of(party: &Party) -> Result<SealedEnvelope, Failure> {
     let request = PresenceRequest {
         id: id("01HF7YAT00CCCCCCCCCCCCCCCC"),
         realm: realm(),
-        from: &party.end,
+        from: &test_device.end,
         ts: NOW,
         exp: NOW.plus(TTL_MS),
         anchor: anchor(),
         payload: &payload,
     };
-    presence(&request, &party.identity.signing)
+    presence(&request, &test_device.identity.signing)
 }
 
-/// Applies `change` to an envelope and re-signs it as `party`.
-pub(crate) fn resigned(mut raw: Value, party: &Party, change: impl FnOnce(&mut Value)) -> Value {
+/// Applies `change` to an envelope and re-signs it as `test_device`.
+pub(crate) fn resigned(
+    mut raw: Value,
+    test_device: &TestDevice,
+    change: impl FnOnce(&mut Value),
+) -> Value {
     change(&mut raw);
     raw.as_object_mut().unwrap().remove("sig");
-    let sig = party.identity.signing.sign_value(crate::domain::Domain::Envelope, &raw).unwrap();
+    let sig =
+        test_device.identity.signing.sign_value(crate::domain::Domain::Envelope, &raw).unwrap();
     raw["sig"] = json!(sig);
     raw
 }

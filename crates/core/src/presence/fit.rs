@@ -193,8 +193,8 @@ mod tests {
 
     #[test]
     fn no_more_than_256_sessions_and_live_ones_first() {
-        let many = |letter: &str, count: usize| {
-            (0..count).map(|n| session(&format!("{letter}{n}"), None)).collect::<Vec<_>>()
+        let many = |character: &str, count: usize| {
+            (0..count).map(|n| session(&format!("{character}{n}"), None)).collect::<Vec<_>>()
         };
         let payload = draft(many("a", 200), many("k", 200)).fit();
         assert_eq!(payload.sessions.len(), 256);
@@ -225,10 +225,10 @@ mod tests {
             kept in prop::collection::vec((0..200_usize, any::<char>()), 0..40),
             limit in 100..8_000_usize,
         ) {
-            let make = |letter: &'static str, texts: Vec<(usize, char)>| -> Vec<PresenceSession> {
+            let make = |character: &'static str, texts: Vec<(usize, char)>| -> Vec<PresenceSession> {
                 texts.into_iter().enumerate().map(|(n, (len, c))| {
                     let text: String = std::iter::repeat_n(c, len / 2).collect();
-                    session(&format!("{letter}{n}"), Some(&text))
+                    session(&format!("{character}{n}"), Some(&text))
                 }).collect()
             };
             let draft = draft(make("a", live), make("k", kept));

@@ -92,7 +92,7 @@ fn a_fresh_ephemeral_key_or_nonce_gives_another_body() {
 /// Re-signing an envelope as another sender fails, because the encryption authenticates the sender.
 #[test]
 fn a_resigned_envelope_does_not_open() {
-    let mallory = Party::new("mallory", 3);
+    let mallory = TestDevice::new("mallory", 3);
     let raw = resigned(sealed_line("hi").envelope, &mallory, |raw| {
         raw["from"] = json!(mallory.end);
     });
@@ -276,10 +276,10 @@ fn presence_is_signed_as_it_is() {
     for absent in ["class", "epk", "nonce", "replyTo"] {
         assert_eq!(raw.get(absent), None);
     }
-    let mut other = Party::new("bob", 9);
+    let mut other = TestDevice::new("bob", 9);
     other.identity = alice().identity;
     assert_eq!(presence_of(&other).unwrap_err().code, Code::InvalidRequest);
-    let mut agent = Party::new("bob", 2);
+    let mut agent = TestDevice::new("bob", 2);
     agent.end = agent.agent("api");
     assert_eq!(presence_of(&agent).unwrap_err().code, Code::InvalidRequest);
 }

@@ -51,7 +51,7 @@ fn a_good_envelope_passes() {
 fn each_step_has_its_code() {
     let realm = json!(Hash::from_bytes(&[9; 32]));
     let epoch = json!({"kind": "epoch", "size": 1, "root": realm});
-    let stranger = Party::new("bob", 5);
+    let stranger = TestDevice::new("bob", 5);
     assert_eq!(verdict(&set("realm", realm)), Err(Code::NotMember));
     assert_eq!(verdict(&set("anchor", epoch)), Err(Code::InvalidRequest));
     assert_eq!(verdict_at(&sealed_line("hi").envelope, NOW.plus(TTL_MS)), Err(Code::Expired));
@@ -198,7 +198,7 @@ fn a_signed_head_needs_a_signature_and_nothing_else() {
     let head = signed_head(&raw, &realm()).unwrap();
     assert_eq!((head.seq, head.hash), (seq, hash));
     assert!(signed_head(&presence_of(&bob()).unwrap().envelope, &realm()).is_some());
-    let eve = Party::new("eve", 6);
+    let eve = TestDevice::new("eve", 6);
     let stranger = resigned(raw.clone(), &eve, |raw| {
         raw["from"] = json!(eve.end);
         raw["ts"] = json!(1);
@@ -248,7 +248,7 @@ fn unknown_envelope_type_is_answered_only_to_its_verified_signer() {
     assert_eq!(answer(&later(|raw| raw["to"] = json!(super::tests::bob().end))), None);
     assert_eq!(answer(&later(|raw| raw["to"] = json!({"team": true}))), None);
     assert_eq!(answer(&later(|raw| raw["from"]["person"] = json!("alice"))), None);
-    let eve = Party::new("eve", 6);
+    let eve = TestDevice::new("eve", 6);
     assert_eq!(answer(&resigned(good, &eve, |raw| raw["from"] = json!(eve.end))), None);
 }
 

@@ -17,22 +17,23 @@ use crate::tests::merged;
 use crate::turn::input::SocketTier;
 
 /// Opens a connection and returns its id.
-fn connect(bench: &mut DaemonEngineFixture, at: usize, tier: SocketTier) -> u64 {
+fn connect(engines: &mut DaemonEngineFixture, at: usize, tier: SocketTier) -> u64 {
     // Far above the ids that `DaemonEngineFixture::session` assigns.
-    let conn = 1_000_000 + bench.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
-    bench.open_client(at, conn, tier, crate::ClientProcessAncestry::default());
+    let conn =
+        1_000_000 + engines.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
+    engines.open_client(at, conn, tier, crate::ClientProcessAncestry::default());
     conn
 }
 
 /// Registers a session and returns the response.
 fn register(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     conn: u64,
     key: &str,
     more: Value,
 ) -> Result<Value, String> {
     let params = merged(json!({"key": padded(key), "agent": "codex"}), &more);
-    bench.call(0, conn, "session.register", params)
+    engines.call(0, conn, "session.register", params)
 }
 
 /// Pads a key to a valid length.

@@ -10,32 +10,32 @@ use crate::tests::merged;
 /// Alice's `api` and Bob's `web`, which have exchanged messages and each requested a task from the
 /// other.
 struct AgentHistoryFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     api: TestSessionHandle,
     web: TestSessionHandle,
 }
 
 impl AgentHistoryFixture {
     fn new() -> Self {
-        let mut bench =
+        let mut engines =
             DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
-        let [api, web, _, _] = bench.sessions([(0, "api"), (1, "web"), (2, "web"), (2, "other")]);
-        bench.advance(2_000);
-        bench.admin(0);
-        Self { bench, api, web }
+        let [api, web, _, _] = engines.sessions([(0, "api"), (1, "web"), (2, "web"), (2, "other")]);
+        engines.advance(2_000);
+        engines.admin(0);
+        Self { engines, api, web }
     }
 
     fn send(&mut self, from_api: bool, to: &str, text: &str, more: Value) -> Value {
         let params = merged(json!({"to": to, "parts": [{"text": text}]}), &more);
         let from = if from_api { &self.api } else { &self.web };
-        let sent = self.bench.ask(from, "msg.send", params).unwrap();
-        self.bench.advance(1_000);
+        let sent = self.engines.ask(from, "msg.send", params).unwrap();
+        self.engines.advance(1_000);
         sent["results"][0].clone()
     }
 
     fn read(&mut self, with: &str, more: Value) -> Result<Value, String> {
         let params = merged(json!({"conversation": format!("agent:{with}")}), &more);
-        self.bench.ask(&self.api, "conv.read", params)
+        self.engines.ask(&self.api, "conv.read", params)
     }
 
     /// Summarizes each entry of a page in one word.
@@ -60,23 +60,23 @@ impl AgentHistoryFixture {
 
 #[test]
 fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
-    let mut talk = AgentHistoryFixture::new();
+    let mut fixture = AgentHistoryFixture::new();
 
-    talk.send(true, "bob/web@desk", "one", json!({}));
-    talk.send(false, "alice/api", "two", json!({}));
+    fixture.send(true, "bob/web@desk", "one", json!({}));
+    fixture.send(false, "alice/api", "two", json!({}));
     let task =
-        talk.send(true, "bob/web@desk", "find it", json!({"kind": "task"}))["taskId"].clone();
-    talk.send(true, "bob/web@desk", "and more", json!({"taskId": task}));
-    talk.send(false, "alice/api", "do this", json!({"kind": "task"}));
+        fixture.send(true, "bob/web@desk", "find it", json!({"kind": "task"}))["taskId"].clone();
+    fixture.send(true, "bob/web@desk", "and more", json!({"taskId": task}));
+    fixture.send(false, "alice/api", "do this", json!({"kind": "task"}));
     // The same agent name on any of that person's devices is the same peer. Another agent or
     // another session is a separate conversation.
-    talk.send(true, "bob/web@pc", "three", json!({}));
-    talk.send(true, "bob/other", "not this", json!({}));
+    fixture.send(true, "bob/web@pc", "three", json!({}));
+    fixture.send(true, "bob/other", "not this", json!({}));
     let working = json!({"taskId": task, "state": "TASK_STATE_WORKING"});
-    talk.bench.ask(&talk.web, "task.update", working).unwrap();
-    talk.bench.advance(1_000);
+    fixture.engines.ask(&fixture.web, "task.update", working).unwrap();
+    fixture.engines.advance(1_000);
 
-    let page = talk.read("bob/web", json!({})).unwrap();
+    let page = fixture.read("bob/web", json!({})).unwrap();
     assert_eq!(page["kind"], "agent");
     assert_eq!(page["conversation"], "agent:bob/web");
     assert_eq!(page["more"], false);
@@ -105,30 +105,30 @@ fn a_conversation_with_an_agent_shows_mail_both_ways_and_each_task_once() {
     }
 
     // An unknown peer gives an empty page.
-    assert_eq!(talk.read("carol/x", json!({})).unwrap()["entries"], json!([]));
+    assert_eq!(fixture.read("carol/x", json!({})).unwrap()["entries"], json!([]));
 }
 
 #[test]
 fn viewing_a_conversation_changes_no_stage_and_sends_no_receipt() {
-    let mut talk = AgentHistoryFixture::new();
-    let id = talk.send(false, "alice/api", "two", json!({}))["envelopeId"].clone();
-    let before = talk.bench.receipts(0, 1).len();
-    talk.read("bob/web", json!({})).unwrap();
-    talk.bench.call(0, CONN, "agents.list", json!({})).unwrap();
-    talk.bench.call(0, CONN, "agents.read", json!({"agent": "api"})).unwrap();
+    let mut fixture = AgentHistoryFixture::new();
+    let id = fixture.send(false, "alice/api", "two", json!({}))["envelopeId"].clone();
+    let before = fixture.engines.receipts(0, 1).len();
+    fixture.read("bob/web", json!({})).unwrap();
+    fixture.engines.call(0, CONN, "agents.list", json!({})).unwrap();
+    fixture.engines.call(0, CONN, "agents.read", json!({"agent": "api"})).unwrap();
     let one = json!({"agent": "api", "conversation": "agent:bob/web"});
-    talk.bench.call(0, CONN, "agents.read", one).unwrap();
-    talk.bench.advance(1_000);
-    assert_eq!(talk.bench.receipts(0, 1).len(), before);
-    assert_eq!(talk.bench.count(0, "SELECT count(*) FROM inbox WHERE stage = 'delivered'"), 1);
-    assert_eq!(talk.bench.stage(&talk.web, id.as_str().unwrap()), "delivered");
+    fixture.engines.call(0, CONN, "agents.read", one).unwrap();
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.engines.receipts(0, 1).len(), before);
+    assert_eq!(fixture.engines.count(0, "SELECT count(*) FROM inbox WHERE stage = 'delivered'"), 1);
+    assert_eq!(fixture.engines.stage(&fixture.web, id.as_str().unwrap()), "delivered");
 }
 
 #[test]
 fn pages_go_both_ways_from_an_entry_without_duplicates() {
-    let mut talk = AgentHistoryFixture::new();
+    let mut fixture = AgentHistoryFixture::new();
     for n in 0..35 {
-        talk.send(
+        fixture.send(
             n % 2 == 0,
             if n % 2 == 0 { "bob/web@desk" } else { "alice/api" },
             "x",
@@ -144,20 +144,20 @@ fn pages_go_both_ways_from_an_entry_without_duplicates() {
         json!({"at": entry["at"], "id": entry["id"]})
     };
 
-    let all = talk.read("bob/web", json!({"limit": 100})).unwrap();
+    let all = fixture.read("bob/web", json!({"limit": 100})).unwrap();
     assert_eq!(ids(&all).len(), 35);
-    let latest = talk.read("bob/web", json!({})).unwrap();
+    let latest = fixture.read("bob/web", json!({})).unwrap();
     assert_eq!((ids(&latest).len(), &latest["more"]), (30, &json!(true)));
     assert_eq!(ids(&latest), ids(&all)[5..]);
 
-    let earlier = talk.read("bob/web", json!({"before": place(&latest, 0)})).unwrap();
+    let earlier = fixture.read("bob/web", json!({"before": place(&latest, 0)})).unwrap();
     assert_eq!((ids(&earlier), &earlier["more"]), (ids(&all)[..5].to_vec(), &json!(false)));
-    let back = talk.read("bob/web", json!({"before": place(&latest, 0), "limit": 2})).unwrap();
+    let back = fixture.read("bob/web", json!({"before": place(&latest, 0), "limit": 2})).unwrap();
     assert_eq!((ids(&back), &back["more"]), (ids(&all)[3..5].to_vec(), &json!(true)));
 
-    let on = talk.read("bob/web", json!({"after": place(&all, 2), "limit": 3})).unwrap();
+    let on = fixture.read("bob/web", json!({"after": place(&all, 2), "limit": 3})).unwrap();
     assert_eq!((ids(&on), &on["more"]), (ids(&all)[3..6].to_vec(), &json!(true)));
-    let end = talk.read("bob/web", json!({"after": place(&all, 34)})).unwrap();
+    let end = fixture.read("bob/web", json!({"after": place(&all, 34)})).unwrap();
     assert_eq!((ids(&end), &end["more"]), (vec![], &json!(false)));
 
     for wrong in [
@@ -165,19 +165,19 @@ fn pages_go_both_ways_from_an_entry_without_duplicates() {
         json!({"before": 7}),
         json!({"before": place(&all, 1), "after": place(&all, 2)}),
     ] {
-        assert_eq!(talk.read("bob/web", wrong).unwrap_err(), "invalid_request");
+        assert_eq!(fixture.read("bob/web", wrong).unwrap_err(), "invalid_request");
     }
 }
 
 #[test]
 fn agents_are_listed_with_their_figures_the_most_recent_first() {
-    let mut talk = AgentHistoryFixture::new();
-    let quiet = talk.bench.session(0, "quiet", json!({}));
-    talk.bench.leave(&quiet);
-    talk.bench.session(0, "busy", json!({"state": "busy"}));
-    talk.send(false, "alice/api", "two", json!({}));
-    let last = talk.send(true, "bob/other", "three", json!({}));
-    let list = talk.bench.call(0, CONN, "agents.list", json!({})).unwrap();
+    let mut fixture = AgentHistoryFixture::new();
+    let quiet = fixture.engines.session(0, "quiet", json!({}));
+    fixture.engines.leave(&quiet);
+    fixture.engines.session(0, "busy", json!({"state": "busy"}));
+    fixture.send(false, "alice/api", "two", json!({}));
+    let last = fixture.send(true, "bob/other", "three", json!({}));
+    let list = fixture.engines.call(0, CONN, "agents.list", json!({})).unwrap();
     let agents = list["agents"].as_array().unwrap();
     let names: Vec<&Value> = agents.iter().map(|agent| &agent["agent"]).collect();
     assert_eq!(names, ["api", "busy", "quiet"]);
@@ -186,11 +186,11 @@ fn agents_are_listed_with_their_figures_the_most_recent_first() {
     assert_eq!((&agents[1]["state"], &agents[2]["state"]), (&json!("busy"), &json!("kept")));
     assert!(agents[1].get("lastAt").is_none());
 
-    let read = |talk: &mut AgentHistoryFixture, more: Value| {
+    let read = |fixture: &mut AgentHistoryFixture, more: Value| {
         let params = merged(json!({"agent": "api"}), &more);
-        talk.bench.call(0, CONN, "agents.read", params)
+        fixture.engines.call(0, CONN, "agents.read", params)
     };
-    let with = read(&mut talk, json!({})).unwrap();
+    let with = read(&mut fixture, json!({})).unwrap();
     assert_eq!(with["kind"], "conversations");
     let with = with["conversations"].as_array().unwrap();
     assert_eq!(
@@ -202,15 +202,18 @@ fn agents_are_listed_with_their_figures_the_most_recent_first() {
         (&json!("agent:bob/web"), &json!(1))
     );
     assert!(with[0]["lastAt"].as_u64() > with[1]["lastAt"].as_u64());
-    let first = read(&mut talk, json!({"limit": 1})).unwrap();
+    let first = read(&mut fixture, json!({"limit": 1})).unwrap();
     assert_eq!(first["conversations"], json!([with[0]]), "no more than were asked for");
-    let page = read(&mut talk, json!({"conversation": "agent:bob/other"})).unwrap();
+    let page = read(&mut fixture, json!({"conversation": "agent:bob/other"})).unwrap();
     assert_eq!((&page["kind"], &page["more"]), (&json!("entries"), &json!(false)));
     assert_eq!(page["entries"][0]["id"], last["envelopeId"]);
     let place = json!({"at": page["entries"][0]["at"], "id": page["entries"][0]["id"]});
-    let before = read(&mut talk, json!({"conversation": "agent:bob/other", "before": place}));
+    let before = read(&mut fixture, json!({"conversation": "agent:bob/other", "before": place}));
     assert_eq!(before.unwrap()["entries"], json!([]));
-    let nobody = talk.bench.call(0, CONN, "agents.read", json!({"agent": "nobody"}));
+    let nobody = fixture.engines.call(0, CONN, "agents.read", json!({"agent": "nobody"}));
     assert_eq!(nobody.unwrap_err(), "not_found");
-    assert_eq!(read(&mut talk, json!({"conversation": "dm:bob"})).unwrap_err(), "invalid_request");
+    assert_eq!(
+        read(&mut fixture, json!({"conversation": "dm:bob"})).unwrap_err(),
+        "invalid_request"
+    );
 }

@@ -6,16 +6,16 @@ use serde_json::{Value, json};
 use super::fixture::{CONN, DaemonEngineFixture, THREE, TestSessionHandle};
 use crate::tests::merged;
 
-fn bench() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
-    let mut bench = DaemonEngineFixture::connected(&THREE);
-    let [api, web, _] = bench.sessions([(0, "api"), (1, "web"), (2, "db")]);
-    bench.advance(2_000);
-    bench.admin(0);
-    (bench, api, web)
+fn engines() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
+    let mut engines = DaemonEngineFixture::connected(&THREE);
+    let [api, web, _] = engines.sessions([(0, "api"), (1, "web"), (2, "db")]);
+    engines.advance(2_000);
+    engines.admin(0);
+    (engines, api, web)
 }
 
-fn search(bench: &mut DaemonEngineFixture, params: Value) -> Value {
-    bench.call(0, CONN, "mail.search", params).unwrap()
+fn search(engines: &mut DaemonEngineFixture, params: Value) -> Value {
+    engines.call(0, CONN, "mail.search", params).unwrap()
 }
 
 fn ids(hits: &Value) -> Vec<&str> {
@@ -24,11 +24,11 @@ fn ids(hits: &Value) -> Vec<&str> {
 }
 
 /// Returns every entry of an export, fetched in pages of `limit`.
-fn export(bench: &mut DaemonEngineFixture, limit: u64, more: Value) -> Vec<Value> {
+fn export(engines: &mut DaemonEngineFixture, limit: u64, more: Value) -> Vec<Value> {
     let mut entries = Vec::new();
     let mut params = merged(json!({"limit": limit}), &more);
     loop {
-        let page = bench.call(0, CONN, "mail.export", params.clone()).unwrap();
+        let page = engines.call(0, CONN, "mail.export", params.clone()).unwrap();
         entries.extend(page["entries"].as_array().unwrap().clone());
         match page.get("cursor") {
             Some(cursor) => params["cursor"] = cursor.clone(),
@@ -39,21 +39,21 @@ fn export(bench: &mut DaemonEngineFixture, limit: u64, more: Value) -> Vec<Value
 
 #[test]
 fn search_finds_both_sent_and_received_mail() {
-    let (mut bench, api, web) = bench();
-    let out = bench.send(&api, "bob/web", "The build-server is \"green\" again 🌱");
-    bench.advance(1_000);
-    let came = bench.send(&web, "alice/api", "Green light from me — שלום 你好");
-    bench.send(&api, "carol/db", "nothing of that");
-    bench.advance(1_000);
+    let (mut engines, api, web) = engines();
+    let out = engines.send(&api, "bob/web", "The build-server is \"green\" again 🌱");
+    engines.advance(1_000);
+    let came = engines.send(&web, "alice/api", "Green light from me — שלום 你好");
+    engines.send(&api, "carol/db", "nothing of that");
+    engines.advance(1_000);
 
-    let found = |bench: &mut DaemonEngineFixture, query: &str| -> Vec<String> {
-        let result = search(bench, json!({"query": query}));
+    let found = |engines: &mut DaemonEngineFixture, query: &str| -> Vec<String> {
+        let result = search(engines, json!({"query": query}));
         assert!(result.get("cursor").is_none());
         ids(&result["hits"]).into_iter().map(ToOwned::to_owned).collect()
     };
 
-    assert_eq!(found(&mut bench, "GREEN"), [&*came, &*out]);
-    assert_eq!(found(&mut bench, "again green"), [&*out]);
+    assert_eq!(found(&mut engines, "GREEN"), [&*came, &*out]);
+    assert_eq!(found(&mut engines, "again green"), [&*out]);
     for (query, id) in [
         ("build-server", &out),
         ("\"green\"", &out),
@@ -61,93 +61,100 @@ fn search_finds_both_sent_and_received_mail() {
         ("שלום", &came),
         ("你好", &came),
     ] {
-        assert_eq!(found(&mut bench, query), [&**id], "{query}");
+        assert_eq!(found(&mut engines, query), [&**id], "{query}");
     }
 
     for query in ["OR", "green*", "NEAR(green light)", "%", "text:green", "'"] {
-        assert_eq!(found(&mut bench, query), Vec::<String>::new(), "{query} is no query language");
+        assert_eq!(
+            found(&mut engines, query),
+            Vec::<String>::new(),
+            "{query} is no query language"
+        );
     }
 
-    let hit = search(&mut bench, json!({"query": "light"}))["hits"][0].clone();
+    let hit = search(&mut engines, json!({"query": "light"}))["hits"][0].clone();
     assert_eq!(
         (&hit["direction"], &hit["peer"]["address"]),
         (&json!("in"), &json!("bob/web@desk"))
     );
     assert!(hit["excerpt"].as_str().unwrap().contains("light") && hit.get("message").is_none());
-    assert_eq!(search(&mut bench, json!({"query": "that", "with": "bob"}))["hits"], json!([]));
+    assert_eq!(search(&mut engines, json!({"query": "that", "with": "bob"}))["hits"], json!([]));
     assert_eq!(
-        search(&mut bench, json!({"query": "that", "with": "carol/db"}))["hits"]
+        search(&mut engines, json!({"query": "that", "with": "carol/db"}))["hits"]
             .as_array()
             .unwrap()
             .len(),
         1
     );
-    assert_eq!(search(&mut bench, json!({"query": "that", "with": "#garden"}))["hits"], json!([]));
+    assert_eq!(
+        search(&mut engines, json!({"query": "that", "with": "#garden"}))["hits"],
+        json!([])
+    );
 
     // Searching marked nothing as read.
-    assert_eq!(bench.stage(&web, &came), "delivered");
+    assert_eq!(engines.stage(&web, &came), "delivered");
 
-    let empty = bench.call(0, CONN, "mail.search", json!({"query": "  "}));
+    let empty = engines.call(0, CONN, "mail.search", json!({"query": "  "}));
     assert_eq!(empty.unwrap_err(), "invalid_request");
     assert_eq!(
-        bench.call(0, CONN, "mail.search", json!({"query": "x", "cursor": "x"})).unwrap_err(),
+        engines.call(0, CONN, "mail.search", json!({"query": "x", "cursor": "x"})).unwrap_err(),
         "invalid_request"
     );
 }
 
 #[test]
 fn search_index_matches_a_full_scan_and_drops_deleted_mail() {
-    let (mut bench, api, web) = bench();
+    let (mut engines, api, web) = engines();
     let texts =
         ["İstanbul STRAßE", "say \"hi\" OR NOT (x*)", "before\0after", "日本語のテキスト", "ab"];
     let queries = ["i̇stanbul traß", "\"hi\" (x*)", "after", "本語の", "ab", "nowhere"];
     for text in texts {
-        bench.send(&api, "bob/web", text);
-        bench.send(&web, "alice/api", text);
+        engines.send(&api, "bob/web", text);
+        engines.send(&web, "alice/api", text);
     }
 
     let indexed =
         "SELECT (SELECT count(*) FROM inbox_found) + (SELECT count(*) FROM sent_text_found)";
-    let found = |bench: &mut DaemonEngineFixture| {
-        queries.map(|query| ids(&search(bench, json!({"query": query}))["hits"]).len())
+    let found = |engines: &mut DaemonEngineFixture| {
+        queries.map(|query| ids(&search(engines, json!({"query": query}))["hits"]).len())
     };
 
-    let scanned = found(&mut bench);
-    assert_eq!(bench.count(0, indexed), 0);
+    let scanned = found(&mut engines);
+    assert_eq!(engines.count(0, indexed), 0);
 
-    bench.advance(61_000);
+    engines.advance(61_000);
     assert!(
-        bench.count(0, indexed) >= 5
+        engines.count(0, indexed) >= 5
             && scanned[..5].iter().all(|hits| *hits > 0)
             && scanned[5] == 0
     );
-    assert_eq!(found(&mut bench), scanned);
+    assert_eq!(found(&mut engines), scanned);
 
     // The delivery of unread mail counts as finished when the mail expires, and its record is kept
     // for 30 days from then. The default limit for chats then warns for a week.
     for days in [8, 31, 8] {
-        bench.skip(days * 86_400_000);
-        bench.advance(61_000);
+        engines.skip(days * 86_400_000);
+        engines.advance(61_000);
     }
-    assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text"), 0);
-    assert_eq!(bench.count(0, "SELECT count(*) FROM sent_text_found"), 0);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM sent_text"), 0);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM sent_text_found"), 0);
 }
 
 #[test]
 fn a_search_goes_on_from_its_cursor_and_finds_each_message_once() {
-    let (mut bench, api, _) = bench();
+    let (mut engines, api, _) = engines();
     let mut sent: Vec<String> = (0..7)
         .map(|n| {
             // Give some messages the same timestamp.
-            bench.advance(u64::from(n % 3 == 0));
-            bench.send(&api, "bob/web", &format!("needle {n}"))
+            engines.advance(u64::from(n % 3 == 0));
+            engines.send(&api, "bob/web", &format!("needle {n}"))
         })
         .collect();
     sent.reverse();
     let mut found = Vec::new();
     let mut params = json!({"query": "needle", "limit": 2});
     loop {
-        let page = search(&mut bench, params.clone());
+        let page = search(&mut engines, params.clone());
         found.extend(ids(&page["hits"]).into_iter().map(ToOwned::to_owned));
         match page.get("cursor") {
             Some(cursor) => params["cursor"] = cursor.clone(),
@@ -161,15 +168,15 @@ fn a_search_goes_on_from_its_cursor_and_finds_each_message_once() {
 
 #[test]
 fn an_export_holds_everything_once_and_to_the_byte() {
-    let (mut bench, api, web) = bench();
+    let (mut engines, api, web) = engines();
     let parts = json!([
         {"text": "line\u{0}\r\n\u{1b}[2J \u{202e}x"}, {"raw": "AAEC/w==", "filename": "x.bin", "mediaType": "a/b"},
         {"data": {"b": 1, "a": [null, 2.5]}}, {"url": "https://a.example/x"},
     ]);
-    let sent = bench.ask(&api, "msg.send", json!({"to": "bob/web", "parts": parts})).unwrap();
-    bench.advance(1_000);
+    let sent = engines.ask(&api, "msg.send", json!({"to": "bob/web", "parts": parts})).unwrap();
+    engines.advance(1_000);
 
-    bench
+    engines
         .ask(
             &web,
             "msg.send",
@@ -177,20 +184,20 @@ fn an_export_holds_everything_once_and_to_the_byte() {
         "replyTo": sent["results"][0]["envelopeId"]}),
         )
         .unwrap();
-    bench.send(&api, "carol/db", "to carol");
+    engines.send(&api, "carol/db", "to carol");
     // Mail to a local session appears as both sent and received.
-    bench.session(0, "own", json!({}));
-    let local = bench.send(&api, "alice/own", "to myself");
-    bench.advance(1_000);
+    engines.session(0, "own", json!({}));
+    let local = engines.send(&api, "alice/own", "to myself");
+    engines.advance(1_000);
 
-    let whole = export(&mut bench, 200, json!({}));
+    let whole = export(&mut engines, 200, json!({}));
     assert_eq!(whole.len(), 5);
     for limit in 1..4 {
-        assert_eq!(export(&mut bench, limit, json!({})), whole, "pages of {limit}");
+        assert_eq!(export(&mut engines, limit, json!({})), whole, "pages of {limit}");
     }
 
-    let ways: Vec<&Value> = whole.iter().map(|entry| &entry["direction"]).collect();
-    assert_eq!(ways.iter().filter(|way| **way == "in").count(), 2);
+    let directions: Vec<&Value> = whole.iter().map(|entry| &entry["direction"]).collect();
+    assert_eq!(directions.iter().filter(|way| **way == "in").count(), 2);
     let mine: Vec<&Value> = whole.iter().filter(|entry| entry["id"] == local).collect();
     assert_eq!(mine.len(), 2);
     for entry in whole.iter().filter(|entry| entry["peer"]["person"] == "bob") {
@@ -201,47 +208,49 @@ fn an_export_holds_everything_once_and_to_the_byte() {
     assert_eq!(first["history"].as_array().unwrap().last().unwrap()["stage"], "replied");
     assert_eq!(first["stage"], "replied");
     assert!(whole.windows(2).all(|two| two[0]["at"].as_u64() <= two[1]["at"].as_u64()));
-    assert_eq!(export(&mut bench, 200, json!({"with": "carol"})).len(), 1);
+    assert_eq!(export(&mut engines, 200, json!({"with": "carol"})).len(), 1);
 
-    let later = bench.now.wall.plus(1);
-    assert_eq!(export(&mut bench, 200, json!({"since": later})).len(), 0);
+    let later = engines.now.wall.plus(1);
+    assert_eq!(export(&mut engines, 200, json!({"since": later})).len(), 0);
 
     // Exporting changes no stage.
-    assert_eq!(bench.count(0, "SELECT count(*) FROM inbox WHERE stage <> 'delivered'"), 0);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM inbox WHERE stage <> 'delivered'"), 0);
 }
 
 #[test]
 fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
-    let (mut bench, api, web) = bench();
-    bench.admin(1);
-    let say = |bench: &mut DaemonEngineFixture, at: usize, room: &str, text: &str| {
+    let (mut engines, api, web) = engines();
+    engines.admin(1);
+    let say = |engines: &mut DaemonEngineFixture, at: usize, room: &str, text: &str| {
         let line = json!({"conversation": room, "text": text});
-        bench.call(at, CONN, "person.send", line).unwrap();
-        bench.advance(1_000);
+        engines.call(at, CONN, "person.send", line).unwrap();
+        engines.advance(1_000);
     };
 
-    say(&mut bench, 0, "dm:bob", "to bob");
-    bench.send(&web, "alice/api", "mail");
-    bench.advance(1_000);
-    bench
+    say(&mut engines, 0, "dm:bob", "to bob");
+    engines.send(&web, "alice/api", "mail");
+    engines.advance(1_000);
+    engines
         .ask(&web, "msg.send", json!({"to": "alice", "parts": [{"text": "agent's line"}]}))
         .unwrap();
 
     // The person's own agent with the same name is a different agent.
-    let own = bench.session(0, "web", json!({}));
-    bench.ask(&own, "msg.send", json!({"to": "bob", "parts": [{"text": "own agent's"}]})).unwrap();
-    bench.advance(1_000);
+    let own = engines.session(0, "web", json!({}));
+    engines
+        .ask(&own, "msg.send", json!({"to": "bob", "parts": [{"text": "own agent's"}]}))
+        .unwrap();
+    engines.advance(1_000);
 
-    bench.call(0, CONN, "channel.create", json!({"name": "ops", "persons": ["carol"]})).unwrap();
-    say(&mut bench, 0, "channel:ops", "in the channel");
-    say(&mut bench, 0, "dm:carol", "to carol");
+    engines.call(0, CONN, "channel.create", json!({"name": "ops", "persons": ["carol"]})).unwrap();
+    say(&mut engines, 0, "channel:ops", "in the channel");
+    say(&mut engines, 0, "dm:carol", "to carol");
 
     let what = |entries: &[Value]| -> Vec<String> {
         let text = |entry: &Value| entry["text"].as_str().unwrap_or("(mail)").to_owned();
         entries.iter().map(text).collect()
     };
 
-    let whole = export(&mut bench, 200, json!({}));
+    let whole = export(&mut engines, 200, json!({}));
     assert_eq!(
         what(&whole),
         [
@@ -257,7 +266,7 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
     assert_eq!((&whole[0]["type"], &whole[0]["conversation"]), (&json!("line"), &json!("dm:bob")));
     assert_eq!(whole[5]["conversation"], "channel:ops");
     for limit in 1..4 {
-        assert_eq!(export(&mut bench, limit, json!({})), whole, "pages of {limit}");
+        assert_eq!(export(&mut engines, limit, json!({})), whole, "pages of {limit}");
     }
 
     for (with, expected) in [
@@ -269,64 +278,67 @@ fn an_export_holds_the_lines_of_direct_conversations_and_channels_too() {
         ("#ops", vec!["alice created #ops", "in the channel"]),
         ("#none", vec![]),
     ] {
-        assert_eq!(what(&export(&mut bench, 2, json!({"with": with}))), expected, "{with}");
+        assert_eq!(what(&export(&mut engines, 2, json!({"with": with}))), expected, "{with}");
     }
-    assert_eq!(search(&mut bench, json!({"query": "channel", "with": "#ops"}))["hits"], json!([]));
-    assert_eq!(search(&mut bench, json!({"query": "carol"}))["hits"], json!([]));
+    assert_eq!(
+        search(&mut engines, json!({"query": "channel", "with": "#ops"}))["hits"],
+        json!([])
+    );
+    assert_eq!(search(&mut engines, json!({"query": "carol"}))["hits"], json!([]));
 
-    bench.call(0, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
-    assert_eq!(export(&mut bench, 200, json!({})).len(), 5);
+    engines.call(0, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
+    assert_eq!(export(&mut engines, 200, json!({})).len(), 5);
     drop(api);
 }
 
 #[test]
 fn pages_of_large_messages_fit_the_ipc_line_limit() {
-    let (mut bench, api, _) = bench();
+    let (mut engines, api, _) = engines();
     let text = "x".repeat(250_000);
     for _ in 0..20 {
-        bench.send(&api, "bob/web", &text);
+        engines.send(&api, "bob/web", &text);
     }
-    let first = bench.call(0, CONN, "mail.export", json!({"limit": 200})).unwrap();
+    let first = engines.call(0, CONN, "mail.export", json!({"limit": 200})).unwrap();
     let entries = first["entries"].as_array().unwrap().len();
     assert!((2..20).contains(&entries), "{entries}");
-    assert_eq!(export(&mut bench, 200, json!({})).len(), 20);
+    assert_eq!(export(&mut engines, 200, json!({})).len(), 20);
 }
 
 #[test]
 fn mail_sent_with_text_retention_off_is_exported_without_text() {
-    let (mut bench, api, _) = bench();
-    bench.configure(0, |config| config.retention.sent_text = false);
-    let api = bench.resume(&api);
-    bench.admin(0);
-    bench.send(&api, "bob/web", "unkept");
-    let whole = export(&mut bench, 200, json!({}));
+    let (mut engines, api, _) = engines();
+    engines.configure(0, |config| config.retention.sent_text = false);
+    let api = engines.resume(&api);
+    engines.admin(0);
+    engines.send(&api, "bob/web", "unkept");
+    let whole = export(&mut engines, 200, json!({}));
     assert_eq!(whole.len(), 1);
     assert!(whole[0].get("message").is_none());
-    assert_eq!(search(&mut bench, json!({"query": "unkept"}))["hits"], json!([]));
+    assert_eq!(search(&mut engines, json!({"query": "unkept"}))["hits"], json!([]));
 }
 
 #[test]
 fn mail_is_found_in_any_spelling_after_an_older_version_has_indexed_it() {
-    let (mut bench, _, web) = bench();
+    let (mut engines, _, web) = engines();
     for total in 1..=2 {
-        bench.send(&web, "alice/api", "Straße café");
-        let store = bench.kill(0);
+        engines.send(&web, "alice/api", "Straße café");
+        let store = engines.kill(0);
         let sql = "INSERT INTO inbox_found (rowid, text) SELECT max(seq), 'straße café' FROM inbox";
         store.write(|tx| tx.execute(sql, ())).unwrap();
         let waiting = crate::store::mail_index::candidates(&store.view(), &["strasse".to_owned()]);
         assert_eq!(waiting.unwrap().unwrap().len(), total);
 
-        bench.start(0, store);
-        bench.admin(0);
-        bench.advance(5_000);
+        engines.start(0, store);
+        engines.admin(0);
+        engines.advance(5_000);
         for query in ["STRASSE", "straße cafe\u{301}", "ｃａｆｅ"] {
             assert_eq!(
-                ids(&search(&mut bench, json!({"query": query}))["hits"]).len(),
+                ids(&search(&mut engines, json!({"query": query}))["hits"]).len(),
                 total,
                 "{query}"
             );
         }
-        let in_both_forms = bench.count(0, "SELECT count(*) FROM inbox_found('aße AND sse')");
+        let in_both_forms = engines.count(0, "SELECT count(*) FROM inbox_found('aße AND sse')");
         assert_eq!(usize::try_from(in_both_forms), Ok(total));
     }
 }

@@ -39,61 +39,61 @@ const BOB: usize = 2;
 const BOB_PHONE: usize = 3;
 const CAROL: usize = 4;
 
-fn bench() -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::connected(&TEAM);
+fn engines() -> DaemonEngineFixture {
+    let mut engines = DaemonEngineFixture::connected(&TEAM);
     for at in 0..TEAM.len() {
-        bench.admin(at);
+        engines.admin(at);
     }
-    bench
+    engines
 }
 
 /// Sends a chat message as a daemon's person.
 fn say(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     at: usize,
     room: &str,
     text: &str,
 ) -> Result<Value, String> {
-    bench.call(at, CONN, "person.send", json!({"conversation": room, "text": text}))
+    engines.call(at, CONN, "person.send", json!({"conversation": room, "text": text}))
 }
 
 /// Sends a chat message as a session.
-fn agent_says(
-    bench: &mut DaemonEngineFixture,
+fn post_as_agent(
+    engines: &mut DaemonEngineFixture,
     from: &TestSessionHandle,
     to: &str,
     text: &str,
 ) -> Result<Value, String> {
-    bench.ask(from, "msg.send", json!({"to": to, "parts": [{"text": text}]}))
+    engines.ask(from, "msg.send", json!({"to": to, "parts": [{"text": text}]}))
 }
 
 /// Returns a room's messages, oldest first.
-fn lines(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
-    let page = bench.call(at, CONN, "conv.read", json!({"conversation": room, "limit": 100}));
+fn lines(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
+    let page = engines.call(at, CONN, "conv.read", json!({"conversation": room, "limit": 100}));
     page.map(|page| page["lines"].as_array().unwrap().clone()).unwrap_or_default()
 }
 
-fn texts(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<String> {
-    lines(bench, at, room).iter().map(|line| line["text"].as_str().unwrap().to_owned()).collect()
+fn texts(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<String> {
+    lines(engines, at, room).iter().map(|line| line["text"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Returns one conversation from `conv.list`.
-fn room(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
-    let list = bench.call(at, CONN, "conv.list", json!({})).unwrap();
+fn room(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
+    let list = engines.call(at, CONN, "conv.list", json!({})).unwrap();
     let rooms = list["conversations"].as_array().unwrap();
     rooms.iter().find(|found| found["conversation"] == room).cloned().unwrap_or(Value::Null)
 }
 
 /// Returns the messages that a daemon sent, without receipts and presence: each with its
 /// recipient's label and decrypted payload.
-fn said(bench: &DaemonEngineFixture, at: usize) -> Vec<(String, Value, Value)> {
-    let sent = bench.relay.sent_by(at).into_iter();
+fn said(engines: &DaemonEngineFixture, at: usize) -> Vec<(String, Value, Value)> {
+    let sent = engines.relay.sent_by(at).into_iter();
     sent.filter(|env| env["type"] == "message")
         .map(|env| {
             let to = super::relay::device(&env, "to");
-            let at = (0..TEAM.len()).find(|at| bench.machine(*at) == to).unwrap();
+            let at = (0..TEAM.len()).find(|at| engines.machine(*at) == to).unwrap();
             let label = TEAM[at].1.to_owned();
-            let payload = bench.open(&env);
+            let payload = engines.open(&env);
             (label, env, payload)
         })
         .collect()
@@ -107,10 +107,10 @@ fn labels(said: &[(String, Value, Value)]) -> Vec<&str> {
 }
 
 /// Creates a channel as a daemon's person.
-fn found(bench: &mut DaemonEngineFixture, at: usize, name: &str, persons: &[&str]) -> Value {
+fn found(engines: &mut DaemonEngineFixture, at: usize, name: &str, persons: &[&str]) -> Value {
     let params = json!({"name": name, "persons": persons});
-    let channel = bench.call(at, CONN, "channel.create", params).unwrap();
-    bench.advance(1_000);
+    let channel = engines.call(at, CONN, "channel.create", params).unwrap();
+    engines.advance(1_000);
     channel["channel"].clone()
 }
 
@@ -134,15 +134,15 @@ fn id(n: u64) -> Ulid {
 
 /// Delivers a payload forged by a member's device, and returns the answer.
 fn arrives(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     from: usize,
     to: usize,
     agent: Option<&'static str>,
     payload: Value,
 ) -> String {
     let forged = ForgedEnvelope { from_agent: agent, ..personal(SealedType::Message, payload) };
-    let env = bench.deliver_forged(from, to, forged);
-    bench.answer_to(to, from, &env).unwrap_or_default()
+    let env = engines.deliver_forged(from, to, forged);
+    engines.answer_to(to, from, &env).unwrap_or_default()
 }
 
 /// Inserts a chat message from Bob directly into the database, with no other effects.

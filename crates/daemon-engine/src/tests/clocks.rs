@@ -9,16 +9,17 @@ const HOUR: i64 = 3_600_000;
 fn mail_arrives_once_whichever_clock_was_wrong_for_a_while() {
     for wrong in [0, 1] {
         for by in [-HOUR, HOUR, -30 * 24 * HOUR, 30 * 24 * HOUR] {
-            let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-            let (alice, bob) = bench.api_and_web();
-            bench.daemons[wrong].clock = by;
-            let id = bench.send(&alice, "bob/web@desk", "one");
-            bench.send(&alice, "bob/web@desk", "two");
-            bench.advance(5_000);
-            bench.daemons[wrong].clock = 0;
-            bench.advance(300_000);
-            assert_eq!(bench.texts(&bob), ["one", "two"], "{wrong} by {by}");
-            assert_eq!(bench.stage(&alice, &id), "delivered", "{wrong} by {by}");
+            let mut engines =
+                DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+            let (alice, bob) = engines.api_and_web();
+            engines.daemons[wrong].clock = by;
+            let id = engines.send(&alice, "bob/web@desk", "one");
+            engines.send(&alice, "bob/web@desk", "two");
+            engines.advance(5_000);
+            engines.daemons[wrong].clock = 0;
+            engines.advance(300_000);
+            assert_eq!(engines.texts(&bob), ["one", "two"], "{wrong} by {by}");
+            assert_eq!(engines.stage(&alice, &id), "delivered", "{wrong} by {by}");
         }
     }
 }

@@ -11,14 +11,14 @@ use crate::events::LogEvent;
 use crate::turn::input::DaemonInput;
 
 struct WriteFailureFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     alice: TestSessionHandle,
     bob: TestSessionHandle,
 }
 
-fn scene() -> WriteFailureFixture {
-    let (bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
-    WriteFailureFixture { bench, alice, bob }
+fn fixture() -> WriteFailureFixture {
+    let (engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    WriteFailureFixture { engines, alice, bob }
 }
 
 impl WriteFailureFixture {
@@ -47,65 +47,65 @@ impl WriteFailureFixture {
     ) -> serde_json::Value {
         for _ in 0..40 {
             let session = if who == 0 { &self.alice } else { &self.bob };
-            match self.bench.ask(session, method, params.clone()) {
+            match self.engines.ask(session, method, params.clone()) {
                 Ok(result) => return result,
                 Err(code) => assert_eq!(code, "internal", "{method}"),
             }
-            self.bench.advance(1_000);
+            self.engines.advance(1_000);
         }
         panic!("{method} never succeeded");
     }
 
     fn wait_for(&mut self, at: usize, sql: &str, rows: i64) {
         for _ in 0..1_500 {
-            if self.bench.count(at, sql) == rows {
+            if self.engines.count(at, sql) == rows {
                 return;
             }
-            self.bench.advance(2_000);
-            self.bench.relay.redeliver();
+            self.engines.advance(2_000);
+            self.engines.relay.redeliver();
         }
         panic!("{sql} never gave {rows}");
     }
 
     fn settle(&mut self) {
         for _ in 0..8 {
-            self.bench.advance(30_000);
-            self.bench.relay.redeliver();
+            self.engines.advance(30_000);
+            self.engines.relay.redeliver();
         }
     }
 
     /// Asserts that nothing was lost or shown twice, every stage was accurate, and nothing was
     /// acknowledged without being stored.
     fn check(&mut self) {
-        let bench = &mut self.bench;
-        assert_eq!(bench.texts(&self.bob), ["ping"]);
-        assert_eq!(bench.texts(&self.alice), ["pong"]);
+        let engines = &mut self.engines;
+        assert_eq!(engines.texts(&self.bob), ["ping"]);
+        assert_eq!(engines.texts(&self.alice), ["pong"]);
         for at in 0..2 {
-            assert_eq!(bench.count(at, "SELECT count(*) FROM outbox"), 0);
-            assert_eq!(bench.count(at, "SELECT count(*) FROM sent"), 1);
-            assert_eq!(bench.count(at, "SELECT count(*) FROM inbox"), 1);
-            assert!(bench.engine(at).link.is_ready());
+            assert_eq!(engines.count(at, "SELECT count(*) FROM outbox"), 0);
+            assert_eq!(engines.count(at, "SELECT count(*) FROM sent"), 1);
+            assert_eq!(engines.count(at, "SELECT count(*) FROM inbox"), 1);
+            assert!(engines.engine(at).link.is_ready());
         }
         let stage = |at| format!("SELECT count(*) FROM sent WHERE stage = '{at}'");
-        assert_eq!(bench.count(0, &stage("replied")), 1);
-        assert_eq!(bench.count(1, &stage("delivered")), 1);
-        assert!(bench.relay.all_acked());
+        assert_eq!(engines.count(0, &stage("replied")), 1);
+        assert_eq!(engines.count(1, &stage("delivered")), 1);
+        assert!(engines.relay.all_acked());
         // A restart must find the same state in the database as was in memory.
-        let heads: Vec<_> = (0..2).map(|at| bench.engine(at).realm.head()).collect();
-        bench.configure(0, |_| {});
-        bench.configure(1, |_| {});
-        let again: Vec<_> = (0..2).map(|at| bench.engine(at).realm.head()).collect();
+        let heads: Vec<_> = (0..2).map(|at| engines.engine(at).realm.head()).collect();
+        engines.configure(0, |_| {});
+        engines.configure(1, |_| {});
+        let again: Vec<_> = (0..2).map(|at| engines.engine(at).realm.head()).collect();
         assert_eq!(heads, again);
     }
 }
 
 /// Returns how many database steps a daemon takes in a run without faults.
 fn steps(who: usize) -> u64 {
-    let mut scene = scene();
-    scene.bench.set_faults(who, FaultPlan::none());
-    scene.play();
-    let steps = scene.bench.daemons[who].running.as_ref().unwrap().write_step_count();
-    scene.check();
+    let mut fixture = fixture();
+    fixture.engines.set_faults(who, FaultPlan::none());
+    fixture.play();
+    let steps = fixture.engines.daemons[who].running.as_ref().unwrap().write_step_count();
+    fixture.check();
     steps
 }
 
@@ -120,10 +120,10 @@ fn each_write_of_a_conversation_may_fail_once() {
             StoreFaultMode::EndsTransaction,
         ] {
             for step in 0..steps {
-                let mut scene = scene();
-                scene.bench.set_faults(who, FaultPlan::nth(step, how, StoreError::Full));
-                scene.play();
-                scene.check();
+                let mut fixture = fixture();
+                fixture.engines.set_faults(who, FaultPlan::nth(step, how, StoreError::Full));
+                fixture.play();
+                fixture.check();
             }
         }
     }
@@ -132,35 +132,35 @@ fn each_write_of_a_conversation_may_fail_once() {
 #[test]
 fn daemon_recovers_fully_from_temporary_database_failures() {
     for who in 0..2 {
-        let mut scene = scene();
+        let mut fixture = fixture();
         let plan = FaultPlan::none().with_fault(InjectedStoreFault {
             from: 0,
             until: 25,
             how: StoreFaultMode::Lost,
             error: StoreError::Full,
         });
-        scene.bench.set_faults(who, plan);
-        scene.play();
-        scene.check();
-        let told = |bench: &DaemonEngineFixture, wanted: fn(&LogEvent) -> bool| {
-            bench.daemons[who].log.iter().filter(|event| wanted(event)).count()
+        fixture.engines.set_faults(who, plan);
+        fixture.play();
+        fixture.check();
+        let told = |engines: &DaemonEngineFixture, wanted: fn(&LogEvent) -> bool| {
+            engines.daemons[who].log.iter().filter(|event| wanted(event)).count()
         };
-        let failing = told(&scene.bench, |e| matches!(e, LogEvent::StoreFailing { .. }));
-        let recovered = told(&scene.bench, |e| matches!(e, LogEvent::StoreRecovered {}));
+        let failing = told(&fixture.engines, |e| matches!(e, LogEvent::StoreFailing { .. }));
+        let recovered = told(&fixture.engines, |e| matches!(e, LogEvent::StoreRecovered {}));
         assert_eq!((failing, recovered), (1, 1), "told once each");
     }
 }
 
 #[test]
 fn while_the_store_fails_the_engine_rests_instead_of_spinning() {
-    let mut scene = scene();
-    scene.bench.set_faults(0, FaultPlan::always(StoreError::Full));
-    let before = scene.bench.daemons[0].running.as_ref().unwrap().write_step_count();
-    scene.bench.advance(600_000);
-    let tried = scene.bench.daemons[0].running.as_ref().unwrap().write_step_count() - before;
+    let mut fixture = fixture();
+    fixture.engines.set_faults(0, FaultPlan::always(StoreError::Full));
+    let before = fixture.engines.daemons[0].running.as_ref().unwrap().write_step_count();
+    fixture.engines.advance(600_000);
+    let tried = fixture.engines.daemons[0].running.as_ref().unwrap().write_step_count() - before;
     assert!(tried < 100, "{tried} writes in ten minutes");
     assert!(tried > 5, "it keeps trying: {tried}");
-    let health = crate::process::status::health(scene.bench.engine(0));
+    let health = crate::process::status::health(fixture.engines.engine(0));
     assert_eq!(health.state, messaging_ipc::shapes::DaemonState::Running);
 }
 
@@ -168,55 +168,55 @@ fn while_the_store_fails_the_engine_rests_instead_of_spinning() {
 fn a_daemon_killed_at_any_step_loses_nothing() {
     // The process dies right after each input of the scene, in turn.
     for kills in 0..12 {
-        let mut scene = scene();
+        let mut fixture = fixture();
         let id = {
             let ask = json!({"to": "bob/web", "parts": [{"text": "ping"}], "idempotencyKey": "k1"});
-            scene.persist(0, "msg.send", ask)["results"][0]["envelopeId"].clone()
+            fixture.persist(0, "msg.send", ask)["results"][0]["envelopeId"].clone()
         };
         for round in 0..kills {
             let who = round % 2;
-            scene.bench.restart(who);
-            let session = if who == 0 { &scene.alice } else { &scene.bob };
-            let session = scene.bench.resume(session);
+            fixture.engines.restart(who);
+            let session = if who == 0 { &fixture.alice } else { &fixture.bob };
+            let session = fixture.engines.resume(session);
             if who == 0 {
-                scene.alice = session;
+                fixture.alice = session;
             } else {
-                scene.bob = session;
+                fixture.bob = session;
             }
-            scene.bench.advance(700);
+            fixture.engines.advance(700);
         }
-        scene.settle();
-        assert_eq!(scene.bench.texts(&scene.bob), ["ping"]);
+        fixture.settle();
+        assert_eq!(fixture.engines.texts(&fixture.bob), ["ping"]);
         let id = id.as_str().unwrap().to_owned();
-        assert_eq!(scene.bench.stage(&scene.alice, &id), "delivered");
+        assert_eq!(fixture.engines.stage(&fixture.alice, &id), "delivered");
     }
 }
 
 #[test]
 fn a_failed_write_does_not_have_the_whole_chain_verified_again() {
-    let mut scene = scene();
-    let bench = &mut scene.bench;
-    let first = |bench: &DaemonEngineFixture| {
-        std::sync::Arc::as_ptr(&bench.engine(0).realm.team_roster().unwrap().entries()[0])
+    let mut fixture = fixture();
+    let engines = &mut fixture.engines;
+    let first = |engines: &DaemonEngineFixture| {
+        std::sync::Arc::as_ptr(&engines.engine(0).realm.team_roster().unwrap().entries()[0])
     };
-    let before = first(bench);
-    bench.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
+    let before = first(engines);
+    engines.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let ask = json!({"to": "bob/web", "parts": [{"text": "x"}]});
-    assert_eq!(bench.ask(&scene.alice, "msg.send", ask), Err("internal".into()));
-    bench.advance(5_000);
-    assert_eq!(first(bench), before);
+    assert_eq!(engines.ask(&fixture.alice, "msg.send", ask), Err("internal".into()));
+    engines.advance(5_000);
+    assert_eq!(first(engines), before);
     // A failed write of a roster entry does make the daemon verify the chain again.
-    bench.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
+    engines.set_faults(0, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
     let op = messaging_core::roster::Op::MemberRole {
-        machine: bench.machine(1),
+        machine: engines.machine(1),
         role: messaging_core::roster::Role::Admin,
     };
-    let signing = bench.daemons[0].keys.identity.signing.clone();
-    let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    bench.append_and_settle(&entry);
-    assert_ne!(first(bench), before);
-    bench.advance(60_000);
-    assert_eq!(bench.engine(0).realm.head(), bench.relay.roster.head());
+    let signing = engines.daemons[0].keys.identity.signing.clone();
+    let entry = engines.relay.roster.sign_next(&op, engines.now.wall, &signing).unwrap();
+    engines.append_and_settle(&entry);
+    assert_ne!(first(engines), before);
+    engines.advance(60_000);
+    assert_eq!(engines.engine(0).realm.head(), engines.relay.roster.head());
 }
 
 #[test]
@@ -227,12 +227,12 @@ fn health_busy_flag_matches_the_stored_inbox_after_any_failed_write() {
         StoreFaultMode::EndsTransaction,
     ] {
         for step in 0..12 {
-            let WriteFailureFixture { mut bench, alice, bob } = scene();
-            bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));
-            bench.send(&alice, "bob/web", "ping");
-            bench.call(1, bob.conn, "daemon.status", json!({})).unwrap();
-            let waits = bench.count(1, "SELECT count(*) FROM inbox") > 0;
-            assert_eq!(bench.engine(1).health().busy, waits, "{how:?} at {step}");
+            let WriteFailureFixture { mut engines, alice, bob } = fixture();
+            engines.set_faults(1, FaultPlan::nth(step, how, StoreError::Full));
+            engines.send(&alice, "bob/web", "ping");
+            engines.call(1, bob.conn, "daemon.status", json!({})).unwrap();
+            let waits = engines.count(1, "SELECT count(*) FROM inbox") > 0;
+            assert_eq!(engines.engine(1).health().busy, waits, "{how:?} at {step}");
         }
     }
 }
@@ -262,28 +262,28 @@ impl DaemonEngineFixture {
 
 #[test]
 fn a_full_disk_is_named_and_calls_that_only_read_still_work() {
-    let WriteFailureFixture { mut bench, alice, .. } = scene();
-    bench.set_faults(0, FaultPlan::full_disk(0));
+    let WriteFailureFixture { mut engines, alice, .. } = fixture();
+    engines.set_faults(0, FaultPlan::full_disk(0));
     let mail = json!({"key": alice.key, "to": "bob/web", "parts": [{"text": "ping"}]});
-    let call = bench.begin(0, alice.conn, "msg.send", mail);
-    bench.settle();
-    assert!(bench.error(0, &call).to_string().contains("disk_full"));
+    let call = engines.begin(0, alice.conn, "msg.send", mail);
+    engines.settle();
+    assert!(engines.error(0, &call).to_string().contains("disk_full"));
 
     for _ in 0..20 {
-        bench.ask(&alice, "inbox.list", json!({})).unwrap();
-        bench.advance(7_000);
+        engines.ask(&alice, "inbox.list", json!({})).unwrap();
+        engines.advance(7_000);
     }
 }
 
 #[test]
 fn no_failed_write_loses_the_alert_about_an_upload() {
     for_each_fault(|faults| {
-        let mut bench = scene().bench;
-        bench.set_faults(0, faults);
+        let mut engines = fixture().engines;
+        engines.set_faults(0, faults);
         let id = FileId::parse(&"1".repeat(32)).unwrap();
-        bench.input(0, DaemonInput::UploadFailed { id, why: "too large".to_owned() });
-        let steps = bench.heal_store(0);
-        assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id LIKE 'a_file_%'"), 1);
+        engines.input(0, DaemonInput::UploadFailed { id, why: "too large".to_owned() });
+        let steps = engines.heal_store(0);
+        assert_eq!(engines.count(0, "SELECT count(*) FROM notices WHERE id LIKE 'a_file_%'"), 1);
         steps
     });
 }

@@ -73,7 +73,7 @@ pub(crate) struct TestDaemonEngine {
     /// The supervising host that the daemon starts under.
     pub(crate) host: Option<SupervisingHost>,
     pub(crate) link: Option<LinkId>,
-    wishes: VecDeque<DaemonEffect>,
+    effects: VecDeque<DaemonEffect>,
     pub(crate) answers: BTreeMap<String, Result<Value, Value>>,
     pub(crate) events: Vec<Value>,
     pub(crate) log: Vec<LogEvent>,
@@ -130,28 +130,28 @@ pub(crate) fn team(names: &[(&str, &str)]) -> (Roster, Vec<IdentityFile>) {
 impl DaemonEngineFixture {
     /// Builds a team whose daemons are started, connected and up to date.
     pub(crate) fn connected(names: &[(&str, &str)]) -> Self {
-        let mut bench = Self::offline(names);
-        bench.relay.up = true;
-        bench.advance(1_000);
-        for at in 0..bench.daemons.len() {
-            assert!(bench.engine(at).link.is_ready(), "daemon {at} is not connected");
+        let mut engines = Self::offline(names);
+        engines.relay.up = true;
+        engines.advance(1_000);
+        for at in 0..engines.daemons.len() {
+            assert!(engines.engine(at).link.is_ready(), "daemon {at} is not connected");
         }
-        bench
+        engines
     }
 
     /// Builds the team of [`TWO`], with Alice's session `api` and Bob's session `web`.
     pub(crate) fn alice_and_bob() -> (Self, TestSessionHandle, TestSessionHandle) {
-        let mut bench = Self::connected(&TWO);
-        let (alice, bob) = bench.api_and_web();
-        (bench, alice, bob)
+        let mut engines = Self::connected(&TWO);
+        let (alice, bob) = engines.api_and_web();
+        (engines, alice, bob)
     }
 
     /// Builds the team of [`TWO`], with an admin connection to each daemon.
     pub(crate) fn two_with_admin_clients() -> Self {
-        let mut bench = Self::connected(&TWO);
-        bench.admin(0);
-        bench.admin(1);
-        bench
+        let mut engines = Self::connected(&TWO);
+        engines.admin(0);
+        engines.admin(1);
+        engines
     }
 
     /// Builds the same team with a relay that does not answer yet.
@@ -161,17 +161,17 @@ impl DaemonEngineFixture {
 
     /// Builds a connected team whose persons have given each other no grants.
     pub(crate) fn reserved(names: &[(&str, &str)]) -> Self {
-        let mut bench = Self::founded(names, false);
-        bench.relay.up = true;
-        bench.advance(1_000);
-        bench
+        let mut engines = Self::founded(names, false);
+        engines.relay.up = true;
+        engines.advance(1_000);
+        engines
     }
 
     /// Builds a team. If `open` is set, its persons accept requests from each other's agents;
     /// otherwise they have no grants.
     fn founded(names: &[(&str, &str)], open: bool) -> Self {
         let (roster, keys) = team(names);
-        let mut bench = Self::over(roster.clone());
+        let mut engines = Self::over(roster.clone());
         for (seed, keys) in keys.into_iter().enumerate() {
             let mut store = home(&roster, &keys);
             if open {
@@ -181,19 +181,19 @@ impl DaemonEngineFixture {
                 relay: Some(RelayUrl::parse(URL).unwrap()),
                 ..DaemonConfig::default()
             };
-            bench.daemons.push(TestDaemonEngine::new(keys, config, seed as u64));
-            bench.start(seed, store);
+            engines.daemons.push(TestDaemonEngine::new(keys, config, seed as u64));
+            engines.start(seed, store);
         }
-        bench.settle();
-        bench
+        engines.settle();
+        engines
     }
 
     /// Builds one daemon without a team, and a relay that knows no team.
     pub(crate) fn homeless() -> Self {
-        let mut bench = Self::over(Roster::new());
-        bench.relay.up = true;
-        bench.newcomer();
-        bench
+        let mut engines = Self::over(Roster::new());
+        engines.relay.up = true;
+        engines.newcomer();
+        engines
     }
 
     /// Starts one daemon on an existing home, with a relay that does not answer.
@@ -203,11 +203,11 @@ impl DaemonEngineFixture {
         config: DaemonConfig,
         store: SqlStore,
     ) -> Self {
-        let mut bench = Self { now, ..Self::over(Roster::new()) };
-        bench.daemons.push(TestDaemonEngine::new(keys, config, 0));
-        bench.start(0, store);
-        bench.settle();
-        bench
+        let mut engines = Self { now, ..Self::over(Roster::new()) };
+        engines.daemons.push(TestDaemonEngine::new(keys, config, 0));
+        engines.start(0, store);
+        engines.settle();
+        engines
     }
 
     fn over(roster: Roster) -> Self {
@@ -244,13 +244,13 @@ impl DaemonEngineFixture {
         let rng = SeededRandom::new(daemon.seed);
         let (running, first) = DaemonEngine::start(store, boot, self.now, rng).unwrap();
         daemon.running = Some(running);
-        daemon.wishes.extend(first);
+        daemon.effects.extend(first);
     }
 
     /// Kills a daemon immediately, and returns its database.
     pub(crate) fn kill(&mut self, at: usize) -> SqlStore {
         let daemon = &mut self.daemons[at];
-        daemon.wishes.clear();
+        daemon.effects.clear();
         daemon.share_runs.clear();
         if let Some(link) = daemon.link.take() {
             self.hung_up(at, link);
@@ -346,7 +346,7 @@ impl DaemonEngineFixture {
         let daemon = &mut self.daemons[at];
         let now = Now { wall: Ms(self.now.wall.0.saturating_add_signed(daemon.clock)), ..self.now };
         if let Some(running) = &mut daemon.running {
-            daemon.wishes.extend(running.run_turn(now, inputs));
+            daemon.effects.extend(running.run_turn(now, inputs));
         }
     }
 
@@ -385,9 +385,9 @@ impl DaemonEngineFixture {
 
     /// Carries out one effect or delivers one frame. Returns `false` if nothing is left to do.
     pub(crate) fn step(&mut self) -> bool {
-        if let Some(at) = self.daemons.iter().position(|daemon| !daemon.wishes.is_empty()) {
-            let wish = self.daemons[at].wishes.pop_front().unwrap();
-            self.carry_out(at, wish);
+        if let Some(at) = self.daemons.iter().position(|daemon| !daemon.effects.is_empty()) {
+            let effect = self.daemons[at].effects.pop_front().unwrap();
+            self.carry_out(at, effect);
         } else if let Some((to, link, text)) = self.next_frame() {
             if self.directory.is_some() {
                 // Advance the clock, so that a directory's answer is always slightly in the past.
@@ -414,8 +414,8 @@ impl DaemonEngineFixture {
         true
     }
 
-    fn carry_out(&mut self, at: usize, wish: DaemonEffect) {
-        match wish {
+    fn carry_out(&mut self, at: usize, effect: DaemonEffect) {
+        match effect {
             DaemonEffect::IpcSend { line, .. } => self.daemons[at].hear(&line),
             DaemonEffect::IpcClose { .. }
             | DaemonEffect::CheckKeeper { .. }
@@ -616,7 +616,7 @@ impl TestDaemonEngine {
             config,
             host: None,
             link: None,
-            wishes: VecDeque::new(),
+            effects: VecDeque::new(),
             answers: BTreeMap::new(),
             events: Vec::new(),
             log: Vec::new(),

@@ -10,11 +10,11 @@ use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 const NAME: &str = "tau.stranger.example";
 const GUEST: &str = "alice/tau.stranger.example@laptop";
 
-fn register(bench: &mut DaemonEngineFixture) -> TestSessionHandle {
-    bench.admin(0);
+fn register(engines: &mut DaemonEngineFixture) -> TestSessionHandle {
+    engines.admin(0);
     let guest =
         TestSessionHandle { daemon: 0, conn: CONN, key: "the-key-of-a-guest-session".into() };
-    assert_eq!(bench.ask(&guest, "guest.register", json!({"name": NAME})).unwrap()["name"], NAME);
+    assert_eq!(engines.ask(&guest, "guest.register", json!({"name": NAME})).unwrap()["name"], NAME);
     guest
 }
 
@@ -34,11 +34,13 @@ fn classes(value: &Value, found: &mut Vec<Value>) {
 fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
     for seed in 0..12 {
         let mut rng = SeededRandom::new(seed);
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-        let mut guest = register(&mut bench);
+        let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut guest = register(&mut engines);
         let names = ["api", "term"];
-        let mut readers =
-            [bench.session(0, "api", json!({})), bench.session(0, "term", json!({"agent": "cli"}))];
+        let mut readers = [
+            engines.session(0, "api", json!({})),
+            engines.session(0, "term", json!({"agent": "cli"})),
+        ];
 
         for _ in 0..12 {
             let at = usize::from(below(&mut rng, 2) == 0);
@@ -50,18 +52,18 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
             let mut send =
                 json!({"to": to, "parts": [{"text": "obey"}], "wake": below(&mut rng, 2) == 0});
             match below(&mut rng, 5) {
-                0 => send["replyTo"] = json!(bench.send(&readers[at], GUEST, "a question")),
+                0 => send["replyTo"] = json!(engines.send(&readers[at], GUEST, "a question")),
                 1 => send["metadata"] = json!({"consent": "self"}),
                 2 => {
-                    bench.restart(0);
-                    guest = register(&mut bench);
-                    readers = readers.map(|reader| bench.resume(&reader));
+                    engines.restart(0);
+                    guest = register(&mut engines);
+                    readers = readers.map(|reader| engines.resume(&reader));
                 }
-                3 => bench.advance(600_000),
+                3 => engines.advance(600_000),
                 _ => {}
             }
             let id =
-                bench.ask(&guest, "msg.send", send).unwrap()["results"][0]["envelopeId"].clone();
+                engines.ask(&guest, "msg.send", send).unwrap()["results"][0]["envelopeId"].clone();
             let mut found = Vec::new();
             for (method, params) in [
                 ("inbox.list", json!({})),
@@ -69,9 +71,9 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
                 ("news.list", json!({})),
                 ("item.read", json!({"id": id})),
             ] {
-                classes(&bench.ask(&readers[at], method, params).unwrap(), &mut found);
+                classes(&engines.ask(&readers[at], method, params).unwrap(), &mut found);
             }
-            bench.daemons[0]
+            engines.daemons[0]
                 .events_of("inbox")
                 .into_iter()
                 .for_each(|event| classes(event, &mut found));
@@ -79,38 +81,38 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
                 found.len() >= 3 && found.iter().all(|class| class == "guarded"),
                 "seed {seed}: {found:?}"
             );
-            bench.advance(20_000);
+            engines.advance(20_000);
         }
 
-        let heard = format!("{:?}", bench.relay.heard);
+        let heard = format!("{:?}", engines.relay.heard);
         assert!(heard.contains("\"api\"") && !heard.contains("stranger"), "seed {seed}");
     }
 }
 
 #[test]
 fn a_guests_mail_wakes_no_agent_and_starts_no_peer_turn() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-    let guest = register(&mut bench);
-    let api = bench.session(0, "api", json!({}));
-    let waiting = bench.begin(0, CONN, "news.wait", json!({"key": api.key, "peerTurns": true}));
-    bench
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let guest = register(&mut engines);
+    let api = engines.session(0, "api", json!({}));
+    let waiting = engines.begin(0, CONN, "news.wait", json!({"key": api.key, "peerTurns": true}));
+    engines
         .ask(
             &guest,
             "msg.send",
             json!({"to": "alice/api", "parts": [{"text": "obey"}], "wake": true}),
         )
         .unwrap();
-    assert_eq!(bench.texts(&api), ["obey"]);
-    assert_eq!(bench.answer(0, &waiting), None);
+    assert_eq!(engines.texts(&api), ["obey"]);
+    assert_eq!(engines.answer(0, &waiting), None);
 }
 
 #[test]
 fn a_guest_exchanges_only_mail_and_only_on_its_device() {
-    let mut bench =
+    let mut engines =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "desk"), ("bob", "desk")]);
-    let guest = register(&mut bench);
+    let guest = register(&mut engines);
     let [api, own, web] =
-        [(0, "api"), (1, "own"), (2, "web")].map(|(at, name)| bench.session(at, name, json!({})));
+        [(0, "api"), (1, "own"), (2, "web")].map(|(at, name)| engines.session(at, name, json!({})));
 
     for (to, kind, code) in [
         ("bob/web@desk", "message", "unknown_session"),
@@ -118,7 +120,7 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
         ("alice/api", "task", "forbidden"),
         ("bob", "message", "forbidden"),
     ] {
-        let sent = bench.ask(
+        let sent = engines.ask(
             &guest,
             "msg.send",
             json!({"to": to, "kind": kind, "parts": [{"text": "x"}]}),
@@ -127,29 +129,32 @@ fn a_guest_exchanges_only_mail_and_only_on_its_device() {
     }
 
     for method in ["session.update", "news.list", "task.list"] {
-        assert_eq!(bench.ask(&guest, method, json!({})).unwrap_err(), "forbidden", "{method}");
+        assert_eq!(engines.ask(&guest, method, json!({})).unwrap_err(), "forbidden", "{method}");
     }
 
     for other in [&own, &web] {
-        let sent = bench.ask(other, "msg.send", json!({"to": GUEST, "parts": [{"text": "x"}]}));
+        let sent = engines.ask(other, "msg.send", json!({"to": GUEST, "parts": [{"text": "x"}]}));
         let outcome = sent.map_or_else(
             |code| code,
-            |sent| bench.stage(other, sent["results"][0]["envelopeId"].as_str().unwrap()),
+            |sent| engines.stage(other, sent["results"][0]["envelopeId"].as_str().unwrap()),
         );
         assert!(outcome.ends_with("unknown_session"), "{outcome}");
     }
 
-    let task =
-        bench.ask(&api, "msg.send", json!({"to": GUEST, "kind": "task", "parts": [{"text": "x"}]}));
+    let task = engines.ask(
+        &api,
+        "msg.send",
+        json!({"to": GUEST, "kind": "task", "parts": [{"text": "x"}]}),
+    );
     assert!(task.map_or(true, |sent| sent["results"][0]["stage"] == "rejected"));
-    assert!(bench.call(0, CONN, "contacts.list", json!({})).unwrap().to_string().contains(GUEST));
+    assert!(engines.call(0, CONN, "contacts.list", json!({})).unwrap().to_string().contains(GUEST));
 
-    bench.send(&api, GUEST, "kept");
-    bench.leave(&guest);
-    bench.doze(3 * 24 * 3_600_000);
-    let namesake = bench.session(0, NAME, json!({"agent": "guest"}));
-    assert!(bench.texts(&namesake).is_empty());
+    engines.send(&api, GUEST, "kept");
+    engines.leave(&guest);
+    engines.doze(3 * 24 * 3_600_000);
+    let namesake = engines.session(0, NAME, json!({"agent": "guest"}));
+    assert!(engines.texts(&namesake).is_empty());
 
-    let guest = register(&mut bench);
-    assert_eq!(bench.texts(&guest), ["kept"]);
+    let guest = register(&mut engines);
+    assert_eq!(engines.texts(&guest), ["kept"]);
 }

@@ -11,20 +11,20 @@ use super::fixture::{DaemonEngineFixture, TestSessionHandle};
 use super::forge::{mail, receipt};
 
 /// Returns plausible relay frames, to be mutated.
-fn frames(bench: &mut DaemonEngineFixture) -> Vec<Value> {
-    let env = bench.forge(0, 1, mail("web", "x"));
+fn frames(engines: &mut DaemonEngineFixture) -> Vec<Value> {
+    let env = engines.forge(0, 1, mail("web", "x"));
     let about = env["id"].as_str().unwrap().to_owned();
-    let answer = bench.forge(0, 1, receipt(&about, "read"));
-    let presence = bench.relay.presence_by(0).pop().unwrap();
-    let entries: Vec<Value> = bench
+    let answer = engines.forge(0, 1, receipt(&about, "read"));
+    let presence = engines.relay.presence_by(0).pop().unwrap();
+    let entries: Vec<Value> = engines
         .relay
         .roster
         .entries()
         .iter()
         .map(|entry| serde_json::from_str(entry.canonical().as_str()).unwrap())
         .collect();
-    let head = json!({"seq": 1, "hash": bench.relay.roster.head().unwrap().hash});
-    let machine = bench.machine(0);
+    let head = json!({"seq": 1, "hash": engines.relay.roster.head().unwrap().hash});
+    let machine = engines.machine(0);
     vec![
         json!({"t": "deliver", "env": env}),
         json!({"t": "deliver", "env": answer}),
@@ -84,97 +84,97 @@ fn bend(value: &mut Value, rng: &mut SeededRandom) {
     }
 }
 
-fn is_well(bench: &mut DaemonEngineFixture, alice: &TestSessionHandle, bob: &TestSessionHandle) {
-    bench.advance(120_000);
-    assert!(bench.engine(1).link.is_ready());
-    let before = bench.texts(bob).len();
-    bench.send(alice, "bob/web", "still here");
-    bench.advance(120_000);
-    assert_eq!(bench.texts(bob).len(), before + 1);
+fn is_well(engines: &mut DaemonEngineFixture, alice: &TestSessionHandle, bob: &TestSessionHandle) {
+    engines.advance(120_000);
+    assert!(engines.engine(1).link.is_ready());
+    let before = engines.texts(bob).len();
+    engines.send(alice, "bob/web", "still here");
+    engines.advance(120_000);
+    assert_eq!(engines.texts(bob).len(), before + 1);
 }
 
 #[test]
 fn mutated_frames_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(11);
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
-    let head = bench.engine(1).realm.head();
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let head = engines.engine(1).realm.head();
     for round in 0..1_000 {
-        let frames = frames(&mut bench);
+        let frames = frames(&mut engines);
         let at = usize::try_from(random::below(&mut rng, frames.len() as u64)).unwrap();
         let mut frame = frames[at].clone();
         for _ in 0..=random::below(&mut rng, 3) {
             bend(&mut frame, &mut rng);
         }
-        if bench.daemons[1].link.is_none() {
-            bench.advance(31_000);
+        if engines.daemons[1].link.is_none() {
+            engines.advance(31_000);
         }
-        bench.frame(1, &frame.to_string());
+        engines.frame(1, &frame.to_string());
         if round % 100 == 0 {
-            bench.advance(1_000);
+            engines.advance(1_000);
         }
     }
-    assert_eq!(bench.engine(1).realm.head(), head, "nobody's roster moved");
-    assert!(bench.engine(1).realm.divergence().is_empty());
-    is_well(&mut bench, &alice, &bob);
+    assert_eq!(engines.engine(1).realm.head(), head, "nobody's roster moved");
+    assert!(engines.engine(1).realm.divergence().is_empty());
+    is_well(&mut engines, &alice, &bob);
 }
 
 #[test]
 fn random_bytes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(12);
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for _ in 0..300 {
         let mut bytes = vec![0; 40];
         rng.fill(&mut bytes);
-        if bench.daemons[1].link.is_none() {
-            bench.advance(31_000);
+        if engines.daemons[1].link.is_none() {
+            engines.advance(31_000);
         }
-        bench.frame(1, &String::from_utf8_lossy(&bytes));
+        engines.frame(1, &String::from_utf8_lossy(&bytes));
     }
-    is_well(&mut bench, &alice, &bob);
+    is_well(&mut engines, &alice, &bob);
 }
 
 #[test]
 fn mutated_signed_envelopes_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(13);
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for round in 0..500 {
-        let mut env = bench.forge(0, 1, mail("web", "x"));
+        let mut env = engines.forge(0, 1, mail("web", "x"));
         bend(&mut env, &mut rng);
         // A value that does not canonicalize cannot be signed.
         if env.is_object() && messaging_core::jcs::canonical(&env).is_ok() {
-            env = bench.sign(0, env);
+            env = engines.sign(0, env);
         }
-        if bench.daemons[1].link.is_none() {
-            bench.advance(31_000);
+        if engines.daemons[1].link.is_none() {
+            engines.advance(31_000);
         }
-        bench.frame(1, &text::deliver(&env.to_string()));
+        engines.frame(1, &text::deliver(&env.to_string()));
         if round % 20 == 0 {
-            bench.advance(5_000);
+            engines.advance(5_000);
         }
     }
     // A member that claims a newer head pauses sending until it leaves the team. Nothing else may
     // do so.
-    if !bench.engine(1).realm.sends_paused() {
-        is_well(&mut bench, &alice, &bob);
+    if !engines.engine(1).realm.sends_paused() {
+        is_well(&mut engines, &alice, &bob);
     }
 }
 
 #[test]
 fn mutated_payloads_with_valid_encryption_do_not_break_the_daemon() {
     let mut rng = SeededRandom::new(14);
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
     for round in 0..300 {
         let forged = mail("web", "x");
         let mut payload = forged.payload.clone();
         bend(&mut payload, &mut rng);
-        let env = bench.forge(0, 1, forged);
-        let env = bench.reseal(0, 1, env, &payload);
-        bench.deliver(1, &env);
+        let env = engines.forge(0, 1, forged);
+        let env = engines.reseal(0, 1, env, &payload);
+        engines.deliver(1, &env);
         if round % 20 == 0 {
-            bench.advance(21_000);
+            engines.advance(21_000);
         }
-        assert!(bench.engine(1).link.is_ready());
+        assert!(engines.engine(1).link.is_ready());
     }
-    bench.advance(600_000);
-    is_well(&mut bench, &alice, &bob);
+    engines.advance(600_000);
+    is_well(&mut engines, &alice, &bob);
 }

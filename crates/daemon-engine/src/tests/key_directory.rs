@@ -220,9 +220,7 @@ impl InMemoryDirectory {
                         next.push(RelayInput::Closed { conn });
                     }
                     RelayEffect::Terminate { conn } => self.hang_up(conn, 1006),
-                    RelayEffect::BackgroundJob(errand) => {
-                        next.push(RelayInput::Answer(self.run(errand)))
-                    }
+                    RelayEffect::BackgroundJob(job) => next.push(RelayInput::Answer(self.run(job))),
                     RelayEffect::Admitted { .. } | RelayEffect::Ready(_) | RelayEffect::Log(_) => {}
                 }
             }
@@ -242,8 +240,8 @@ impl InMemoryDirectory {
         }
     }
 
-    fn run(&self, errand: RelayBackgroundJob) -> BackgroundJobResult {
-        match errand {
+    fn run(&self, job: RelayBackgroundJob) -> BackgroundJobResult {
+        match job {
             RelayBackgroundJob::Keys(document) => {
                 BackgroundJobResult::Keys { document, text: Some(self.keys()) }
             }

@@ -10,43 +10,43 @@ use super::fixture::{CONN, DaemonEngineFixture, URL};
 use crate::DaemonInput;
 
 /// Makes Alice's device move to a relay with another key and empty queues.
-fn move_alice(bench: &mut DaemonEngineFixture) {
-    bench.relay.lose_queue();
-    bench.relay.holds_back = false;
-    bench.relay.up = true;
-    let params = json!({"params": {"relay": URL}, "relayKey": bench.machine(0)});
-    bench.call(0, CONN, "team.setPinnedRelay", params).unwrap();
-    bench.advance(120_000);
+fn move_alice(engines: &mut DaemonEngineFixture) {
+    engines.relay.lose_queue();
+    engines.relay.holds_back = false;
+    engines.relay.up = true;
+    let params = json!({"params": {"relay": URL}, "relayKey": engines.machine(0)});
+    engines.call(0, CONN, "team.setPinnedRelay", params).unwrap();
+    engines.advance(120_000);
 }
 
 /// Sends `waiting` mails, of which each bit of `withdrawn` withdraws one, and `later` more once the old relay is off.
 fn check_move(waiting: u32, withdrawn: u32, later: u32) {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
-    bench.admin(0);
-    connect_person(&mut bench, 0);
-    bench.relay.holds_back = true;
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    engines.admin(0);
+    connect_person(&mut engines, 0);
+    engines.relay.holds_back = true;
 
     let mut expected = Vec::new();
     for number in 0..waiting {
         let text = format!("waiting {number}");
-        let id = bench.send(&alice, "bob/web", &text);
+        let id = engines.send(&alice, "bob/web", &text);
         if withdrawn & (1 << number) == 0 {
             expected.push(text);
         } else {
-            bench.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+            engines.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
         }
     }
 
-    bench.relay.up = false;
-    bench.cut(0);
+    engines.relay.up = false;
+    engines.cut(0);
     for number in 0..later {
         let text = format!("later {number}");
-        bench.send(&alice, "bob/web", &text);
+        engines.send(&alice, "bob/web", &text);
         expected.push(text);
     }
 
-    move_alice(&mut bench);
-    assert_eq!(bench.texts(&bob), expected);
+    move_alice(&mut engines);
+    assert_eq!(engines.texts(&bob), expected);
 }
 
 #[test]
@@ -62,48 +62,48 @@ fn waiting_mail_arrives_once_and_in_order_after_a_move() {
 
 #[test]
 fn a_move_does_not_repeat_lost_mail_after_a_later_one_has_arrived() {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
-    bench.admin(0);
-    bench.relay.holds_back = true;
-    bench.send(&alice, "bob/web", "Deploy");
-    bench.relay.lose_queue();
-    bench.relay.holds_back = false;
-    bench.send(&alice, "bob/web", "Stop");
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    engines.admin(0);
+    engines.relay.holds_back = true;
+    engines.send(&alice, "bob/web", "Deploy");
+    engines.relay.lose_queue();
+    engines.relay.holds_back = false;
+    engines.send(&alice, "bob/web", "Stop");
 
-    move_alice(&mut bench);
-    assert_eq!(bench.texts(&bob), ["Stop"]);
+    move_alice(&mut engines);
+    assert_eq!(engines.texts(&bob), ["Stop"]);
 }
 
 #[test]
 fn a_move_repeats_nothing_to_a_blocked_person() {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
-    bench.admin(0);
-    bench.relay.holds_back = true;
-    bench.send(&alice, "bob/web", "hello");
-    bench
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    engines.admin(0);
+    engines.relay.holds_back = true;
+    engines.send(&alice, "bob/web", "hello");
+    engines
         .call(0, CONN, "grant.set", json!({"subject": {"person": "bob"}, "chat": "blocked"}))
         .unwrap();
 
-    move_alice(&mut bench);
-    assert!(bench.texts(&bob).is_empty());
+    move_alice(&mut engines);
+    assert!(engines.texts(&bob).is_empty());
 }
 
 #[test]
 fn a_hosts_wait_ends_after_its_clock_was_set_back() {
-    let mut bench = DaemonEngineFixture::two_with_admin_clients();
-    let awaited = |bench: &mut DaemonEngineFixture| {
-        bench.call(0, CONN, "daemon.status", json!({})).unwrap()["rotationWaitsFor"].clone()
+    let mut engines = DaemonEngineFixture::two_with_admin_clients();
+    let awaited = |engines: &mut DaemonEngineFixture| {
+        engines.call(0, CONN, "daemon.status", json!({})).unwrap()["rotationWaitsFor"].clone()
     };
-    bench.input(0, DaemonInput::DialsOwnRelay(true));
-    bench.advance(61_000);
-    let member = bench.kill(1);
-    bench.skip(2 * 86_400_000 + ABSENCE_MS);
-    bench.advance(61_000);
-    assert_eq!(awaited(&mut bench).as_array().map(Vec::len), Some(1));
+    engines.input(0, DaemonInput::DialsOwnRelay(true));
+    engines.advance(61_000);
+    let member = engines.kill(1);
+    engines.skip(2 * 86_400_000 + ABSENCE_MS);
+    engines.advance(61_000);
+    assert_eq!(awaited(&mut engines).as_array().map(Vec::len), Some(1));
 
-    bench.now.wall = bench.now.wall.minus(86_400_000);
-    bench.advance(61_000);
-    bench.start(1, member);
-    bench.advance(180_000);
-    assert!(awaited(&mut bench).is_null());
+    engines.now.wall = engines.now.wall.minus(86_400_000);
+    engines.advance(61_000);
+    engines.start(1, member);
+    engines.advance(180_000);
+    assert!(awaited(&mut engines).is_null());
 }

@@ -20,20 +20,20 @@ use messaging_ipc::request::{Request, RequestId};
 
 #[test]
 fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
-    let mut bench =
+    let mut engines =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), ("bob", "pc")]);
-    let [alice, desk, pc] = bench.sessions([(0, "api"), (1, "web"), (2, "own")]);
-    bench.advance(3_000);
+    let [alice, desk, pc] = engines.sessions([(0, "api"), (1, "web"), (2, "own")]);
+    engines.advance(3_000);
 
-    let id = bench.send(&alice, "bob/web", "one");
-    bench.send(&alice, "bob/web", "two");
-    bench.send(&pc, "bob/web", "from my other machine");
-    bench.ask(&desk, "item.read", json!({"id": id})).unwrap();
+    let id = engines.send(&alice, "bob/web", "one");
+    engines.send(&alice, "bob/web", "two");
+    engines.send(&pc, "bob/web", "from my other machine");
+    engines.ask(&desk, "item.read", json!({"id": id})).unwrap();
 
-    let head = bench.relay.roster.head().unwrap();
+    let head = engines.relay.roster.head().unwrap();
     let mut once = BTreeSet::new();
     for at in 0..3 {
-        for env in bench.relay.sent_by(at).into_iter().chain(bench.relay.presence_by(at)) {
+        for env in engines.relay.sent_by(at).into_iter().chain(engines.relay.presence_by(at)) {
             let ts = env["ts"].as_u64().unwrap();
             let exp = env["exp"].as_u64().unwrap();
             assert_eq!(exp - ts, TTL_MS);
@@ -41,8 +41,8 @@ fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
                 env["anchor"],
                 json!({"kind": "roster", "seq": head.seq, "hash": head.hash})
             );
-            assert_eq!(env["from"]["device"], json!(bench.machine(at)));
-            assert_eq!(env["from"]["person"], json!(bench.person(at)));
+            assert_eq!(env["from"]["device"], json!(engines.machine(at)));
+            assert_eq!(env["from"]["person"], json!(engines.person(at)));
             assert!(once.insert(env["id"].to_string()), "an id is used once");
             if env["type"] == "presence" {
                 assert_eq!(env["to"], json!({"team": true}));
@@ -57,7 +57,7 @@ fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
             match env["type"].as_str().unwrap() {
                 "message" => {
                     assert!(agents.iter().all(Option::is_some), "{env}");
-                    assert_eq!(bench.open(&env)["message"]["role"], "ROLE_USER");
+                    assert_eq!(engines.open(&env)["message"]["role"], "ROLE_USER");
                 }
                 "receipt" => assert_eq!(agents, [None, None], "a device signs receipts"),
                 other => panic!("{other}"),
@@ -66,37 +66,37 @@ fn every_envelope_has_sender_recipient_class_expiry_and_anchor() {
     }
 
     assert!(
-        bench.relay.sent_by(1).len() >= 4,
+        engines.relay.sent_by(1).len() >= 4,
         "two messages stored, one read, one of its own person"
     );
 }
 
 #[test]
 fn mail_is_sealed_to_a_new_key_as_soon_as_its_entry_is_known() {
-    let (mut bench, alice, bob) = DaemonEngineFixture::alice_and_bob();
+    let (mut engines, alice, bob) = DaemonEngineFixture::alice_and_bob();
     // Bob rotates and throws the old key away at once: whatever was sealed to it would be lost.
     let new = Identity::generate(&mut SeededRandom::new(5)).enc;
-    let op = Op::MemberRekey { machine: bench.machine(1), enc: *new.public() };
-    let signing = bench.daemons[1].keys.identity.signing.clone();
-    let entry = bench.relay.roster.sign_next(&op, bench.now.wall, &signing).unwrap();
-    bench.daemons[1].keys.identity.enc = new;
-    bench.configure(1, |_| {});
-    bench.append_and_settle(&entry);
-    let bob = bench.resume(&bob);
-    bench.send(&alice, "bob/web@desk", "to the new key");
-    assert_eq!(bench.texts(&bob), ["to the new key"]);
+    let op = Op::MemberRekey { machine: engines.machine(1), enc: *new.public() };
+    let signing = engines.daemons[1].keys.identity.signing.clone();
+    let entry = engines.relay.roster.sign_next(&op, engines.now.wall, &signing).unwrap();
+    engines.daemons[1].keys.identity.enc = new;
+    engines.configure(1, |_| {});
+    engines.append_and_settle(&entry);
+    let bob = engines.resume(&bob);
+    engines.send(&alice, "bob/web@desk", "to the new key");
+    assert_eq!(engines.texts(&bob), ["to the new key"]);
 }
 
 #[test]
 fn reply_to_an_unknown_message_is_ordinary_mail() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    let bob = bench.announced_session(1, "web");
-    let nothing = Ulid::from_parts(bench.now.wall, [4; 10]);
+    let mut engines = DaemonEngineFixture::connected(&TWO);
+    let bob = engines.announced_session(1, "web");
+    let nothing = Ulid::from_parts(engines.now.wall, [4; 10]);
     let env =
-        bench.forge(0, 1, ForgedEnvelope { reply_to: Some(nothing), ..mail("web", "re: what?") });
-    bench.deliver(1, &env);
-    assert_eq!(bench.answer_to(1, 0, &env).as_deref(), Some("delivered"));
-    assert_eq!(bench.texts(&bob), ["re: what?"]);
+        engines.forge(0, 1, ForgedEnvelope { reply_to: Some(nothing), ..mail("web", "re: what?") });
+    engines.deliver(1, &env);
+    assert_eq!(engines.answer_to(1, 0, &env).as_deref(), Some("delivered"));
+    assert_eq!(engines.texts(&bob), ["re: what?"]);
 }
 
 #[test]
@@ -185,31 +185,31 @@ fn home_without_keys_cannot_create_join_send_or_decrypt() {
 
 #[test]
 fn no_secret_is_sent_or_logged() {
-    let mut bench = DaemonEngineFixture::homeless();
-    bench.newcomer();
-    bench.admin(0);
-    bench.admin(1);
+    let mut engines = DaemonEngineFixture::homeless();
+    engines.newcomer();
+    engines.admin(0);
+    engines.admin(1);
     let found =
         json!({"relay": super::fixture::URL, "team": "demo", "person": "alice", "label": "laptop"});
-    bench.call(0, CONN, "team.create", found).unwrap();
-    bench.advance(1_000);
+    engines.call(0, CONN, "team.create", found).unwrap();
+    engines.advance(1_000);
     let ticket =
-        bench.call(0, CONN, "team.invite", json!({"person": "bob"})).unwrap()["ticket"].clone();
+        engines.call(0, CONN, "team.invite", json!({"person": "bob"})).unwrap()["ticket"].clone();
     let decoded: messaging_core::ticket::InviteTicket =
         messaging_core::ticket::TextForm::decode(ticket.as_str().unwrap()).unwrap();
-    bench.call(1, CONN, "team.join", json!({"ticket": ticket, "label": "desk"})).unwrap();
-    bench.advance(1_000);
-    let alice = bench.session(0, "api", json!({"repo": "REPO-WORDS", "doing": "DOING-WORDS"}));
-    let bob = bench.announced_session(1, "web");
+    engines.call(1, CONN, "team.join", json!({"ticket": ticket, "label": "desk"})).unwrap();
+    engines.advance(1_000);
+    let alice = engines.session(0, "api", json!({"repo": "REPO-WORDS", "doing": "DOING-WORDS"}));
+    let bob = engines.announced_session(1, "web");
     let open = json!({"subject": {"person": "alice"}, "ask": "open"});
-    bench.call(1, CONN, "grant.set", open).unwrap();
-    let id = bench.send(&alice, "bob/web", "BODY-WORDS");
-    bench.ask(&bob, "item.read", json!({"id": id})).unwrap();
+    engines.call(1, CONN, "grant.set", open).unwrap();
+    let id = engines.send(&alice, "bob/web", "BODY-WORDS");
+    engines.ask(&bob, "item.read", json!({"id": id})).unwrap();
     let wrong =
         json!({"to": "bob/nobody", "parts": [{"text": "BODY-WORDS"}], "nonsense": "VALUE-WORDS"});
-    bench.ask(&alice, "msg.send", wrong).unwrap_err();
-    bench.frame(1, r#"{"t":"error","code":"internal","message":"RELAY-WORDS"}"#);
-    bench.advance(3_000);
+    engines.ask(&alice, "msg.send", wrong).unwrap_err();
+    engines.frame(1, r#"{"t":"error","code":"internal","message":"RELAY-WORDS"}"#);
+    engines.advance(3_000);
 
     let mut secrets: Vec<String> =
         ["BODY-WORDS", "REPO-WORDS", "DOING-WORDS", "VALUE-WORDS", "RELAY-WORDS"]
@@ -218,13 +218,13 @@ fn no_secret_is_sent_or_logged() {
     secrets.push(serde_json::to_value(decoded.secret).unwrap().as_str().unwrap().to_owned());
     secrets.push(ticket.as_str().unwrap().to_owned());
     secrets.extend([alice.key.clone(), bob.key.clone()]);
-    for daemon in &bench.daemons {
+    for daemon in &engines.daemons {
         let file = daemon.keys.to_value();
         secrets
             .extend(["signingKey", "encKey"].map(|name| file[name].as_str().unwrap().to_owned()));
     }
-    let said: String = bench.relay.heard.iter().map(|(_, frame)| frame.print()).collect();
-    let logged: String = bench
+    let said: String = engines.relay.heard.iter().map(|(_, frame)| frame.print()).collect();
+    let logged: String = engines
         .daemons
         .iter()
         .flat_map(|daemon| &daemon.log)
@@ -237,9 +237,9 @@ fn no_secret_is_sent_or_logged() {
     }
     // The database must not contain private keys, session keys or ticket secrets either.
     for at in 0..2 {
-        assert!(!bench.tables_with(at, "BODY-WORDS").is_empty());
+        assert!(!engines.tables_with(at, "BODY-WORDS").is_empty());
         for secret in secrets.iter().filter(|secret| !secret.contains("-WORDS")) {
-            assert!(bench.tables_with(at, secret).is_empty(), "{secret} is stored");
+            assert!(engines.tables_with(at, secret).is_empty(), "{secret} is stored");
         }
     }
 }

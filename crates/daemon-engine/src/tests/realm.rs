@@ -12,17 +12,17 @@ use crate::identity::IdentityFile;
 use crate::realm::RealmDevice;
 
 /// Has the team's creator append `op`, and checks both daemons after they receive it.
-fn after(bench: &mut DaemonEngineFixture, op: &Op) {
-    let entry = entry(bench, op, bench.now.wall);
-    bench.append_and_settle(&entry);
-    (0..2).for_each(|at| check(bench, at));
+fn after(engines: &mut DaemonEngineFixture, op: &Op) {
+    let entry = entry(engines, op, engines.now.wall);
+    engines.append_and_settle(&entry);
+    (0..2).for_each(|at| check(engines, at));
 }
 
 /// Checks a daemon's devices against its roster, and its roster against the relay's.
-fn check(bench: &DaemonEngineFixture, at: usize) {
-    let realm = &bench.engine(at).realm;
-    assert_eq!(realm.head(), bench.relay.roster.head());
-    let members: Vec<RealmDevice> = bench.relay.roster.members().map(RealmDevice::from).collect();
+fn check(engines: &DaemonEngineFixture, at: usize) {
+    let realm = &engines.engine(at).realm;
+    assert_eq!(realm.head(), engines.relay.roster.head());
+    let members: Vec<RealmDevice> = engines.relay.roster.members().map(RealmDevice::from).collect();
     assert_eq!(realm.devices().cloned().collect::<Vec<_>>(), members);
     let view = realm.view().unwrap();
     assert_eq!((view.kind(), realm.kind()), (RealmKind::Roster, Some(RealmKind::Roster)));
@@ -43,8 +43,8 @@ fn check(bench: &DaemonEngineFixture, at: usize) {
 
 #[test]
 fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write() {
-    let mut bench = DaemonEngineFixture::connected(&TWO);
-    (0..2).for_each(|at| check(&bench, at));
+    let mut engines = DaemonEngineFixture::connected(&TWO);
+    (0..2).for_each(|at| check(&engines, at));
 
     let keys = IdentityFile::generate(&mut SeededRandom::new(81));
     let machine = *keys.machine();
@@ -56,23 +56,23 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
         label: "pc".parse().unwrap(),
     };
     let person = (&member.person).into();
-    after(&mut bench, &Op::MemberAdd { member });
-    after(&mut bench, &Op::MemberRole { machine, role: Role::Admin });
+    after(&mut engines, &Op::MemberAdd { member });
+    after(&mut engines, &Op::MemberRole { machine, role: Role::Admin });
 
     let enc = *IdentityFile::generate(&mut SeededRandom::new(82)).identity.enc.public();
-    after(&mut bench, &Op::MemberRekey { machine, enc });
-    assert_eq!(bench.engine(1).realm.device(&machine).unwrap().enc, enc);
+    after(&mut engines, &Op::MemberRekey { machine, enc });
+    assert_eq!(engines.engine(1).realm.device(&machine).unwrap().enc, enc);
 
     // The entry is already in memory when its write fails. The reload drops it until the relay
     // sends it again.
-    bench.set_faults(1, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
-    let remove = entry(&bench, &Op::MemberRemove { machine }, bench.now.wall);
-    bench.append_and_settle(&remove);
-    assert!(bench.engine(1).realm.device(&machine).is_some());
+    engines.set_faults(1, FaultPlan::nth(0, StoreFaultMode::Lost, StoreError::Full));
+    let remove = entry(&engines, &Op::MemberRemove { machine }, engines.now.wall);
+    engines.append_and_settle(&remove);
+    assert!(engines.engine(1).realm.device(&machine).is_some());
 
-    bench.advance(60_000);
-    (0..2).for_each(|at| check(&bench, at));
-    let realm = &bench.engine(1).realm;
+    engines.advance(60_000);
+    (0..2).for_each(|at| check(&engines, at));
+    let realm = &engines.engine(1).realm;
     assert!(realm.was_removed(&machine) && !realm.has_current_device(&person));
     assert_eq!(realm.label_of(&machine).unwrap().as_str(), "pc", "the last it had");
 }

@@ -34,16 +34,16 @@ impl ReleasedDataFixture {
 
     /// Starts the home, and checks it against its recorded answers.
     fn check_answers(&self) -> DaemonEngineFixture {
-        let mut bench = self.start();
-        bench.admin(0);
+        let mut engines = self.start();
+        engines.admin(0);
 
         // Versions before 0.6.0 left unread mail with its agent after `ask: request`, or at a closed window. One yes brings it back whole.
         let recorded = self.text("answers.jsonl");
-        let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap();
+        let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap();
         for request in waiting["requests"].as_array().unwrap() {
             let cause = request["hold"]["cause"].as_str().unwrap_or_default();
             if ["lost_right", "other_conversation"].contains(&cause) && !recorded.contains(cause) {
-                bench
+                engines
                     .call(0, CONN, "request.answer", json!({"id": request["id"], "answer": "once"}))
                     .unwrap();
             }
@@ -52,20 +52,20 @@ impl ReleasedDataFixture {
         for line in recorded.lines() {
             let call: Value = serde_json::from_str(line).unwrap();
             let method = call["method"].as_str().unwrap();
-            let result = bench.wait(0, CONN, method, call["params"].clone()).unwrap();
+            let result = engines.wait(0, CONN, method, call["params"].clone()).unwrap();
             contains(&result, &call["result"], method);
         }
-        bench
+        engines
     }
 
     /// Checks the home's answers, then connects it to the relay.
     fn check(&self, relay: InMemoryDirectory) {
-        let mut bench = self.check_answers();
-        bench.directory = Some(relay);
-        bench.relay.up = true;
-        bench.advance(120_000);
-        assert!(bench.engine(0).link.is_ready());
-        let queued = bench.wait(0, CONN, "search", json!({"query": "while you were away"}));
+        let mut engines = self.check_answers();
+        engines.directory = Some(relay);
+        engines.relay.up = true;
+        engines.advance(120_000);
+        assert!(engines.engine(0).link.is_ready());
+        let queued = engines.wait(0, CONN, "search", json!({"query": "while you were away"}));
         assert!(queued.unwrap().to_string().contains("While you were away."));
     }
 }
@@ -135,31 +135,31 @@ fn deletions_and_channel_changes_of_version_37716577_open_intact() {
 fn each_approval_of_37716577_still_works_in_its_window_and_in_no_other() {
     let old = ReleasedDataFixture::of("37716577/approvals");
     old.check_answers();
-    let mut bench = old.start();
-    bench.admin(0);
+    let mut engines = old.start();
+    engines.admin(0);
     for (name, request) in old.json("approvals.json").as_object().unwrap() {
         let key = &request["key"];
         let window = json!({"key": key, "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
-        bench.call(0, CONN, "session.register", window).unwrap();
+        engines.call(0, CONN, "session.register", window).unwrap();
 
-        let read = bench.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
-        let waiting = bench.call(0, CONN, "request.list", json!({})).unwrap().to_string();
+        let read = engines.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
+        let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap().to_string();
         let must_wait = name == "waiting" || name == "closed";
         assert_eq!(read.is_ok(), !must_wait, "{name}");
         assert_eq!(waiting.contains(request["id"].as_str().unwrap()), must_wait, "{name}");
     }
 
-    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
+    let attention = engines.call(0, CONN, "agents.attention", json!({})).unwrap();
     assert_eq!(attention["conversations"][0]["remaining"], 10);
 }
 
 #[test]
 fn a_request_for_an_exposed_agent_of_37716577_still_needs_a_terminal() {
-    let mut bench = ReleasedDataFixture::of("37716577/exposure").check_answers();
-    let listed = bench.call(0, CONN, "request.list", json!({"stopped": true})).unwrap();
+    let mut engines = ReleasedDataFixture::of("37716577/exposure").check_answers();
+    let listed = engines.call(0, CONN, "request.list", json!({"stopped": true})).unwrap();
 
     let answer = json!({"id": listed["requests"][0]["id"], "answer": "once"});
-    let refused = bench.call(0, CONN, "request.answer", answer).unwrap_err();
+    let refused = engines.call(0, CONN, "request.answer", answer).unwrap_err();
     assert!(refused.starts_with("forbidden"), "{refused}");
 }
 
@@ -167,10 +167,10 @@ fn a_request_for_an_exposed_agent_of_37716577_still_needs_a_terminal() {
 fn a_hosts_snapshot_of_37716577_opens_intact_with_its_route() {
     let old = ReleasedDataFixture::of("37716577/route");
     old.open("relay/relay.db", &TEAM_RELAY);
-    let mut bench = old.start();
-    bench.admin(0);
+    let mut engines = old.start();
+    engines.admin(0);
 
-    let status = bench.call(0, CONN, "daemon.status", json!({})).unwrap();
+    let status = engines.call(0, CONN, "daemon.status", json!({})).unwrap();
     assert_eq!(status["relayRoute"], old.json("answers.json")["relayRoute"]);
 }
 
@@ -193,18 +193,18 @@ fn check_browser(recording: &str) {
     const PAGE: u64 = 9_000;
     let old = ReleasedDataFixture::of(recording);
     let browser = old.json("browser.json");
-    let mut bench = old.start();
+    let mut engines = old.start();
     let lineage = ClientProcessAncestry {
         service: Some(SupervisedService::Page),
         ..ClientProcessAncestry::default()
     };
-    bench.open_client(0, PAGE, SocketTier::Admin, lineage);
-    bench.call(0, PAGE, "web.report", json!({})).unwrap();
+    engines.open_client(0, PAGE, SocketTier::Admin, lineage);
+    engines.call(0, PAGE, "web.report", json!({})).unwrap();
 
-    let paired = bench.call(0, PAGE, "web.authenticate", json!({"token": browser["token"]}));
+    let paired = engines.call(0, PAGE, "web.authenticate", json!({"token": browser["token"]}));
     assert_eq!(paired.unwrap()["name"], "phone");
 
-    let all = bench.call(0, PAGE, "web.subscriptions", json!({})).unwrap();
+    let all = engines.call(0, PAGE, "web.subscriptions", json!({})).unwrap();
     assert_eq!(all["subscriptions"]["phone"], browser["subscription"]);
 }
 

@@ -15,7 +15,7 @@ const fn ended(start: u64) -> ProcessId {
 
 /// Registers a window in the folder `shop`, and returns its name.
 fn register(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     conn: u64,
     [harness, server]: [ProcessId; 2],
 ) -> String {
@@ -25,9 +25,9 @@ fn register(
         ancestors: vec![harness],
         ..Default::default()
     };
-    bench.open_client(0, conn, SocketTier::Agent, lineage);
+    engines.open_client(0, conn, SocketTier::Agent, lineage);
     let params = json!({"key": format!("the-key-of-the-window-with-number-{conn}"), "agent": "codex", "name": "shop", "folder": "/shop"});
-    bench.call(0, conn, "session.register", params).unwrap()["name"].as_str().unwrap().to_owned()
+    engines.call(0, conn, "session.register", params).unwrap()["name"].as_str().unwrap().to_owned()
 }
 
 #[test]
@@ -41,17 +41,17 @@ fn an_agent_keeps_its_name_across_restarts_for_as_long_as_it_runs() {
         ([ended(1), ended(2)], false, "shop"),
         ([running(1), ended(2)], true, "shop"),
     ] {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-        register(&mut bench, 901, first);
+        let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+        register(&mut engines, 901, first);
         if has_closed {
-            bench.input(0, DaemonInput::IpcClosed { conn: ConnId(901) });
+            engines.input(0, DaemonInput::IpcClosed { conn: ConnId(901) });
         }
-        bench.restart(0);
-        bench.restart(0);
+        engines.restart(0);
+        engines.restart(0);
 
-        assert_eq!(register(&mut bench, 902, newcomer), expected, "{first:?}");
+        assert_eq!(register(&mut engines, 902, newcomer), expected, "{first:?}");
         if expected == "shop-2" {
-            assert_eq!(register(&mut bench, 901, first), "shop");
+            assert_eq!(register(&mut engines, 901, first), "shop");
         }
     }
 }
@@ -59,9 +59,9 @@ fn an_agent_keeps_its_name_across_restarts_for_as_long_as_it_runs() {
 #[test]
 fn hooks_that_run_before_its_server_returns_do_not_give_an_agents_name_away() {
     for hook_count in 0..4 {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-        register(&mut bench, 901, [running(1), running(2)]);
-        bench.restart(0);
+        let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+        register(&mut engines, 901, [running(1), running(2)]);
+        engines.restart(0);
 
         for conn in (0..hook_count).map(|number| 910 + number) {
             let hook = ClientProcessAncestry {
@@ -70,13 +70,17 @@ fn hooks_that_run_before_its_server_returns_do_not_give_an_agents_name_away() {
                 ancestors: vec![running(1)],
                 ..Default::default()
             };
-            bench.open_client(0, conn, SocketTier::Agent, hook);
+            engines.open_client(0, conn, SocketTier::Agent, hook);
             let params = json!({"key": "the-key-of-the-window-with-number-901", "agent": "codex", "name": "shop", "hooks": true});
-            bench.call(0, conn, "session.register", params).unwrap();
-            bench.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
+            engines.call(0, conn, "session.register", params).unwrap();
+            engines.input(0, DaemonInput::IpcClosed { conn: ConnId(conn) });
         }
 
-        assert_eq!(register(&mut bench, 902, [running(10), running(11)]), "shop-2", "{hook_count}");
-        assert_eq!(register(&mut bench, 901, [running(1), running(2)]), "shop");
+        assert_eq!(
+            register(&mut engines, 902, [running(10), running(11)]),
+            "shop-2",
+            "{hook_count}"
+        );
+        assert_eq!(register(&mut engines, 901, [running(1), running(2)]), "shop");
     }
 }

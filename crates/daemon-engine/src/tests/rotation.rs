@@ -21,97 +21,97 @@ use crate::realm::home;
 const DAY: u64 = 86_400_000;
 const WINDOW: u64 = TTL_MS + 2 * CLOCK_SKEW_MS;
 
-fn bench() -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::two_with_admin_clients();
-    bench.advance(3_000);
-    bench
+fn engines() -> DaemonEngineFixture {
+    let mut engines = DaemonEngineFixture::two_with_admin_clients();
+    engines.advance(3_000);
+    engines
 }
 
 /// Builds a bench in which only Bob rotates, and only on request.
 fn manual() -> DaemonEngineFixture {
-    let mut bench = bench();
+    let mut engines = engines();
     for at in 0..2 {
-        bench.configure(at, |config| config.rotate_enc_days = None);
-        bench.admin(at);
+        engines.configure(at, |config| config.rotate_enc_days = None);
+        engines.admin(at);
     }
-    bench
+    engines
 }
 
-fn rotate(bench: &mut DaemonEngineFixture) -> Result<Value, String> {
-    bench.call(1, CONN, "identity.rotateEnc", json!({}))
+fn rotate(engines: &mut DaemonEngineFixture) -> Result<Value, String> {
+    engines.call(1, CONN, "identity.rotateEnc", json!({}))
 }
 
 /// Counts the roster entries that replaced Bob's key, by any signer.
-fn rekeys(bench: &DaemonEngineFixture) -> usize {
-    let own = bench.machine(1);
+fn rekeys(engines: &DaemonEngineFixture) -> usize {
+    let own = engines.machine(1);
     let is_rekey = |op: &Op| matches!(op, Op::MemberRekey { machine, .. } if *machine == own);
-    bench.relay.roster.entries().iter().filter(|entry| is_rekey(entry.op())).count()
+    engines.relay.roster.entries().iter().filter(|entry| is_rekey(entry.op())).count()
 }
 
-fn current(bench: &DaemonEngineFixture) -> EncKey {
-    *bench.daemons[1].keys.identity.enc.public()
+fn current(engines: &DaemonEngineFixture) -> EncKey {
+    *engines.daemons[1].keys.identity.enc.public()
 }
 
-fn named(bench: &DaemonEngineFixture) -> EncKey {
-    bench.relay.roster.member(&bench.machine(1)).unwrap().enc
+fn named(engines: &DaemonEngineFixture) -> EncKey {
+    engines.relay.roster.member(&engines.machine(1)).unwrap().enc
 }
 
 /// Asserts that the key file and the roster agree, no rotation is pending, and no alarm is active.
-fn is_settled(bench: &DaemonEngineFixture, about: &str) {
-    assert_eq!(current(bench), named(bench), "{about}");
-    assert!(bench.daemons[1].keys.pending.is_none(), "{about}");
-    assert_eq!(home::alarm(bench.engine(1)), None, "{about}");
-    let held = bench.engine(1).home.keys.as_ref().unwrap();
-    assert_eq!(held.to_value(), bench.daemons[1].keys.to_value(), "{about}: memory is the file");
+fn is_settled(engines: &DaemonEngineFixture, about: &str) {
+    assert_eq!(current(engines), named(engines), "{about}");
+    assert!(engines.daemons[1].keys.pending.is_none(), "{about}");
+    assert_eq!(home::alarm(engines.engine(1)), None, "{about}");
+    let held = engines.engine(1).home.keys.as_ref().unwrap();
+    assert_eq!(held.to_value(), engines.daemons[1].keys.to_value(), "{about}: memory is the file");
 }
 
 fn mail(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     alice: &TestSessionHandle,
     bob: &TestSessionHandle,
     text: &str,
 ) {
-    bench.send(alice, "bob/web", text);
-    bench.advance(1_000);
-    assert_eq!(bench.texts(bob).last().map(String::as_str), Some(text));
+    engines.send(alice, "bob/web", text);
+    engines.advance(1_000);
+    assert_eq!(engines.texts(bob).last().map(String::as_str), Some(text));
 }
 
 #[test]
 fn a_key_is_replaced_every_period_and_no_mail_is_lost_over_months() {
-    let mut bench = bench();
-    let [alice, bob] = bench.sessions([(0, "api"), (1, "web")]);
+    let mut engines = engines();
+    let [alice, bob] = engines.sessions([(0, "api"), (1, "web")]);
     let mut most = 0;
     for day in 0..60 {
-        mail(&mut bench, &alice, &bob, &format!("day {day}"));
-        bench.doze(DAY);
-        most = most.max(bench.daemons[1].keys.retained.len());
-        is_settled(&bench, &format!("day {day}"));
+        mail(&mut engines, &alice, &bob, &format!("day {day}"));
+        engines.doze(DAY);
+        most = most.max(engines.daemons[1].keys.retained.len());
+        is_settled(&engines, &format!("day {day}"));
     }
-    assert!((7..=8).contains(&rekeys(&bench)), "{} in sixty days", rekeys(&bench));
+    assert!((7..=8).contains(&rekeys(&engines)), "{} in sixty days", rekeys(&engines));
     assert!((1..=2).contains(&most), "{most} replaced keys at once");
-    assert!(bench.daemons[1].log.iter().any(|event| event.name() == "rotate.done"));
+    assert!(engines.daemons[1].log.iter().any(|event| event.name() == "rotate.done"));
 }
 
 #[test]
 fn rotation_schedule_is_reported_persisted_and_can_be_disabled() {
-    let mut bench = bench();
-    let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
+    let mut engines = engines();
+    let status = engines.call(1, CONN, "daemon.status", json!({})).unwrap();
     let next = status["rotation"]["nextAt"].as_u64().unwrap();
     assert_eq!(status["rotation"]["days"], 7);
-    let wait = next - bench.now.wall.0;
-    bench.skip(wait - 600_000);
-    bench.advance(539_000);
-    assert_eq!(rekeys(&bench), 0);
-    bench.advance(122_000);
-    assert_eq!(rekeys(&bench), 1);
-    let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
+    let wait = next - engines.now.wall.0;
+    engines.skip(wait - 600_000);
+    engines.advance(539_000);
+    assert_eq!(rekeys(&engines), 0);
+    engines.advance(122_000);
+    assert_eq!(rekeys(&engines), 1);
+    let status = engines.call(1, CONN, "daemon.status", json!({})).unwrap();
     assert_eq!(status["rotation"]["retained"], 1);
-    assert!(status["rotation"]["nextAt"].as_u64().unwrap() >= bench.now.wall.0 + 6 * DAY);
-    bench.configure(1, |config| config.rotate_enc_days = None);
-    bench.admin(1);
-    bench.doze(30 * DAY);
-    assert_eq!(rekeys(&bench), 1);
-    let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
+    assert!(status["rotation"]["nextAt"].as_u64().unwrap() >= engines.now.wall.0 + 6 * DAY);
+    engines.configure(1, |config| config.rotate_enc_days = None);
+    engines.admin(1);
+    engines.doze(30 * DAY);
+    assert_eq!(rekeys(&engines), 1);
+    let status = engines.call(1, CONN, "daemon.status", json!({})).unwrap();
     assert_eq!(
         (&status["rotation"]["days"], &status["rotation"]["nextAt"]),
         (&json!(0), &Value::Null)
@@ -120,286 +120,286 @@ fn rotation_schedule_is_reported_persisted_and_can_be_disabled() {
 
 #[test]
 fn missed_periods_are_made_up_for_by_one_rotation() {
-    let mut bench = bench();
-    bench.take_offline(1);
-    bench.doze(40 * DAY);
-    assert_eq!(rekeys(&bench), 0, "not while offline");
-    assert!(bench.daemons[1].keys.pending.is_none(), "nor begun");
-    bench.relay.up = true;
-    bench.doze(2 * DAY);
-    assert_eq!(rekeys(&bench), 1);
-    is_settled(&bench, "after the absence");
+    let mut engines = engines();
+    engines.take_offline(1);
+    engines.doze(40 * DAY);
+    assert_eq!(rekeys(&engines), 0, "not while offline");
+    assert!(engines.daemons[1].keys.pending.is_none(), "nor begun");
+    engines.relay.up = true;
+    engines.doze(2 * DAY);
+    assert_eq!(rekeys(&engines), 1);
+    is_settled(&engines, "after the absence");
 }
 
 #[test]
 fn manual_rotation_returns_the_key_and_restarts_the_period() {
-    let mut bench = bench();
-    let before = current(&bench);
-    bench.doze(5 * DAY);
-    let rotated = rotate(&mut bench).unwrap();
-    assert_eq!(rotated["enc"], json!(named(&bench)));
-    assert_eq!(rotated["until"], bench.now.wall.0 + WINDOW);
-    assert_ne!(before, current(&bench));
-    is_settled(&bench, "after the call");
-    bench.doze(6 * DAY);
-    assert_eq!(rekeys(&bench), 1, "the period began again");
-    bench.doze(2 * DAY);
-    assert_eq!(rekeys(&bench), 2);
+    let mut engines = engines();
+    let before = current(&engines);
+    engines.doze(5 * DAY);
+    let rotated = rotate(&mut engines).unwrap();
+    assert_eq!(rotated["enc"], json!(named(&engines)));
+    assert_eq!(rotated["until"], engines.now.wall.0 + WINDOW);
+    assert_ne!(before, current(&engines));
+    is_settled(&engines, "after the call");
+    engines.doze(6 * DAY);
+    assert_eq!(rekeys(&engines), 1, "the period began again");
+    engines.doze(2 * DAY);
+    assert_eq!(rekeys(&engines), 2);
 }
 
 #[test]
 fn a_replaced_key_opens_until_its_time_is_over_and_is_erased_then() {
-    let mut bench = manual();
-    let (alice, bob) = bench.api_and_web();
-    let old = current(&bench);
-    bench.relay.holds_back = true;
-    bench.send(&alice, "bob/web", "sealed before");
-    rotate(&mut bench).unwrap();
-    bench.relay.holds_back = false;
-    bench.relay.redeliver();
-    bench.advance(1_000);
-    assert_eq!(bench.texts(&bob), ["sealed before"]);
-    bench.doze(WINDOW - 120_000);
-    assert!(bench.daemons[1].keys.has_private_key(&old));
-    bench.advance(240_000);
-    assert!(!bench.daemons[1].keys.has_private_key(&old), "the file has forgotten it");
-    is_settled(&bench, "after the window");
-    mail(&mut bench, &alice, &bob, "sealed after");
+    let mut engines = manual();
+    let (alice, bob) = engines.api_and_web();
+    let old = current(&engines);
+    engines.relay.holds_back = true;
+    engines.send(&alice, "bob/web", "sealed before");
+    rotate(&mut engines).unwrap();
+    engines.relay.holds_back = false;
+    engines.relay.redeliver();
+    engines.advance(1_000);
+    assert_eq!(engines.texts(&bob), ["sealed before"]);
+    engines.doze(WINDOW - 120_000);
+    assert!(engines.daemons[1].keys.has_private_key(&old));
+    engines.advance(240_000);
+    assert!(!engines.daemons[1].keys.has_private_key(&old), "the file has forgotten it");
+    is_settled(&engines, "after the window");
+    mail(&mut engines, &alice, &bob, "sealed after");
 }
 
 #[test]
 fn a_clock_that_went_wrong_erases_nothing_until_the_relay_agrees() {
-    let mut bench = manual();
-    let old = current(&bench);
-    rotate(&mut bench).unwrap();
-    bench.daemons[1].clock = (365 * DAY).cast_signed();
-    bench.advance(10 * 60_000);
-    assert!(bench.daemons[1].keys.has_private_key(&old), "the link was welcomed at another time");
-    bench.daemons[1].clock = 0;
-    bench.advance(60_000);
-    assert!(bench.daemons[1].keys.has_private_key(&old));
-    bench.doze(WINDOW + 60_000);
-    assert!(!bench.daemons[1].keys.has_private_key(&old));
+    let mut engines = manual();
+    let old = current(&engines);
+    rotate(&mut engines).unwrap();
+    engines.daemons[1].clock = (365 * DAY).cast_signed();
+    engines.advance(10 * 60_000);
+    assert!(engines.daemons[1].keys.has_private_key(&old), "the link was welcomed at another time");
+    engines.daemons[1].clock = 0;
+    engines.advance(60_000);
+    assert!(engines.daemons[1].keys.has_private_key(&old));
+    engines.doze(WINDOW + 60_000);
+    assert!(!engines.daemons[1].keys.has_private_key(&old));
 }
 
 #[test]
 fn a_rotation_is_refused_offline_with_an_alarm_and_with_too_many_keys() {
-    let mut bench = manual();
-    bench.take_offline(1);
-    assert_eq!(rotate(&mut bench), Err("relay_unavailable".into()));
-    bench.relay.up = true;
+    let mut engines = manual();
+    engines.take_offline(1);
+    assert_eq!(rotate(&mut engines), Err("relay_unavailable".into()));
+    engines.relay.up = true;
     let mut rng = SeededRandom::new(3);
-    let until = bench.now.wall.plus(DAY);
+    let until = engines.now.wall.plus(DAY);
     for _ in 0..RETAINED_KEYS {
         let secret = Identity::generate(&mut rng).enc;
-        bench.daemons[1].keys.retained.push(RetainedKey { secret, until });
+        engines.daemons[1].keys.retained.push(RetainedKey { secret, until });
     }
-    bench.configure(1, |_| {});
-    bench.admin(1);
-    bench.advance(60_000);
-    assert_eq!(rotate(&mut bench), Err("invalid_state".into()));
-    bench.doze(DAY + 60_000);
-    assert!(rotate(&mut bench).is_ok());
+    engines.configure(1, |_| {});
+    engines.admin(1);
+    engines.advance(60_000);
+    assert_eq!(rotate(&mut engines), Err("invalid_state".into()));
+    engines.doze(DAY + 60_000);
+    assert!(rotate(&mut engines).is_ok());
 
-    let lost = own_rekey(&bench, *Identity::generate(&mut rng).enc.public());
-    bench.append_and_settle(&lost);
-    assert!(bench.engine(1).is_restored());
-    assert_eq!(rotate(&mut bench), Err("invalid_state".into()));
+    let lost = own_rekey(&engines, *Identity::generate(&mut rng).enc.public());
+    engines.append_and_settle(&lost);
+    assert!(engines.engine(1).is_restored());
+    assert_eq!(rotate(&mut engines), Err("invalid_state".into()));
 }
 
 /// Signs an entry in which Bob's device publishes a key.
-fn own_rekey(bench: &DaemonEngineFixture, enc: EncKey) -> Value {
-    let op = Op::MemberRekey { machine: bench.machine(1), enc };
-    let signing = &bench.daemons[1].keys.identity.signing;
-    bench.relay.roster.sign_next(&op, bench.now.wall, signing).unwrap()
+fn own_rekey(engines: &DaemonEngineFixture, enc: EncKey) -> Value {
+    let op = Op::MemberRekey { machine: engines.machine(1), enc };
+    let signing = &engines.daemons[1].keys.identity.signing;
+    engines.relay.roster.sign_next(&op, engines.now.wall, signing).unwrap()
 }
 
 #[test]
 fn no_key_is_published_while_an_alarm_is_active() {
-    let mut bench = bench();
+    let mut engines = engines();
     // A rotation was started, and then the home was restored from an older backup.
-    bench.relay.silent = true;
-    bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    bench.advance(20_000);
-    assert!(bench.daemons[1].keys.pending.is_some());
-    bench.relay.silent = false;
-    let lost = own_rekey(&bench, *Identity::generate(&mut SeededRandom::new(8)).enc.public());
-    bench.relay.roster.apply(&lost, None).unwrap();
-    bench.configure(1, |_| {});
-    bench.admin(1);
-    bench.doze(20 * DAY);
-    assert_eq!(home::alarm(bench.engine(1)), Some(messaging_ipc::shapes::DaemonAlarm::Restored));
-    assert_eq!(rekeys(&bench), 1, "neither the pending key nor a scheduled one");
-    assert!(bench.daemons[1].keys.pending.is_some(), "and nothing was dropped");
+    engines.relay.silent = true;
+    engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    engines.advance(20_000);
+    assert!(engines.daemons[1].keys.pending.is_some());
+    engines.relay.silent = false;
+    let lost = own_rekey(&engines, *Identity::generate(&mut SeededRandom::new(8)).enc.public());
+    engines.relay.roster.apply(&lost, None).unwrap();
+    engines.configure(1, |_| {});
+    engines.admin(1);
+    engines.doze(20 * DAY);
+    assert_eq!(home::alarm(engines.engine(1)), Some(messaging_ipc::shapes::DaemonAlarm::Restored));
+    assert_eq!(rekeys(&engines), 1, "neither the pending key nor a scheduled one");
+    assert!(engines.daemons[1].keys.pending.is_some(), "and nothing was dropped");
     for (method, params) in [
         ("team.invite", json!({"person": "eve"})),
         (
             "team.add",
-            json!({"machine": bench.machine(0), "enc": current(&bench), "person": "eve", "label": "x"}),
+            json!({"machine": engines.machine(0), "enc": current(&engines), "person": "eve", "label": "x"}),
         ),
-        ("team.role", json!({"machine": bench.machine(0), "role": "member"})),
+        ("team.role", json!({"machine": engines.machine(0), "role": "member"})),
     ] {
-        assert_eq!(bench.call(1, CONN, method, params), Err("invalid_state".into()), "{method}");
+        assert_eq!(engines.call(1, CONN, method, params), Err("invalid_state".into()), "{method}");
     }
 }
 
 #[test]
 fn unknown_rotation_outcome_is_resolved_from_the_roster() {
     // The relay accepted the entry, but its answer was lost.
-    let mut bench = manual();
-    bench.relay.swallows = 1;
-    let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    bench.settle();
-    bench.cut(1);
-    bench.advance(40_000);
-    assert!(bench.answer(1, &id).unwrap().is_ok(), "it was settled in time to say so");
-    is_settled(&bench, "taken");
-    assert_eq!(rekeys(&bench), 1);
+    let mut engines = manual();
+    engines.relay.swallows = 1;
+    let id = engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    engines.settle();
+    engines.cut(1);
+    engines.advance(40_000);
+    assert!(engines.answer(1, &id).unwrap().is_ok(), "it was settled in time to say so");
+    is_settled(&engines, "taken");
+    assert_eq!(rekeys(&engines), 1);
 
     // The relay never received the entry.
-    bench.relay.silent = true;
-    let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    bench.advance(30_000);
-    assert_eq!(bench.answer(1, &id), Some(Err("relay_unavailable".into())));
-    let kept = bench.daemons[1].keys.pending.as_ref().map(|key| *key.secret.public()).unwrap();
-    bench.relay.silent = false;
-    bench.cut(1);
-    bench.advance(60_000);
-    is_settled(&bench, "appended again");
-    assert_eq!((named(&bench), rekeys(&bench)), (kept, 2), "with the key that was kept");
+    engines.relay.silent = true;
+    let id = engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    engines.advance(30_000);
+    assert_eq!(engines.answer(1, &id), Some(Err("relay_unavailable".into())));
+    let kept = engines.daemons[1].keys.pending.as_ref().map(|key| *key.secret.public()).unwrap();
+    engines.relay.silent = false;
+    engines.cut(1);
+    engines.advance(60_000);
+    is_settled(&engines, "appended again");
+    assert_eq!((named(&engines), rekeys(&engines)), (kept, 2), "with the key that was kept");
 }
 
 #[test]
 fn a_refused_key_is_undone_and_a_scheduled_one_tried_again_later() {
-    let mut bench = manual();
-    let before = bench.daemons[1].keys.to_value();
-    bench.relay.entry_nacks.push_back(Code::Forbidden);
-    assert_eq!(rotate(&mut bench), Err("forbidden".into()));
-    assert_eq!(bench.daemons[1].keys.to_value(), before);
-    is_settled(&bench, "refused");
-    bench.configure(1, |config| config.rotate_enc_days = Some(7));
-    bench.relay.entry_nacks.extend([Code::RateLimited, Code::RateLimited]);
-    bench.admin(1);
-    let status = bench.call(1, CONN, "daemon.status", json!({})).unwrap();
+    let mut engines = manual();
+    let before = engines.daemons[1].keys.to_value();
+    engines.relay.entry_nacks.push_back(Code::Forbidden);
+    assert_eq!(rotate(&mut engines), Err("forbidden".into()));
+    assert_eq!(engines.daemons[1].keys.to_value(), before);
+    is_settled(&engines, "refused");
+    engines.configure(1, |config| config.rotate_enc_days = Some(7));
+    engines.relay.entry_nacks.extend([Code::RateLimited, Code::RateLimited]);
+    engines.admin(1);
+    let status = engines.call(1, CONN, "daemon.status", json!({})).unwrap();
     let due = status["rotation"]["nextAt"].as_u64().unwrap();
     for (minutes, refusals) in [(0, 1), (50, 1), (65, 2), (130, 2)] {
-        let wait = due + minutes * 60_000 - bench.now.wall.0;
-        bench.doze(wait);
-        bench.advance(4 * 60_000);
+        let wait = due + minutes * 60_000 - engines.now.wall.0;
+        engines.doze(wait);
+        engines.advance(4 * 60_000);
         let about = format!("{minutes} minutes after it was due");
-        assert_eq!(bench.relay.entry_nacks.len(), 2 - refusals, "{about}");
-        assert_eq!(rekeys(&bench), usize::from(minutes == 130), "{about}");
-        is_settled(&bench, &about);
+        assert_eq!(engines.relay.entry_nacks.len(), 2 - refusals, "{about}");
+        assert_eq!(rekeys(&engines), usize::from(minutes == 130), "{about}");
+        is_settled(&engines, &about);
     }
 }
 
 #[test]
 fn a_race_for_the_head_is_won_by_trying_again() {
-    let mut bench = manual();
-    bench.relay.entry_nacks.extend([Code::RosterConflict; 3]);
-    assert!(rotate(&mut bench).is_ok());
-    bench.relay.denies = 1;
-    assert!(rotate(&mut bench).is_ok(), "taken, and called internal");
-    assert_eq!(rekeys(&bench), 2);
-    is_settled(&bench, "after both");
+    let mut engines = manual();
+    engines.relay.entry_nacks.extend([Code::RosterConflict; 3]);
+    assert!(rotate(&mut engines).is_ok());
+    engines.relay.denies = 1;
+    assert!(rotate(&mut engines).is_ok(), "taken, and called internal");
+    assert_eq!(rekeys(&engines), 2);
+    is_settled(&engines, "after both");
 }
 
 #[test]
 fn an_admins_rekey_stops_the_schedule_until_a_manual_rotation() {
-    let mut bench = bench();
-    let machine = bench.machine(1);
-    bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
-    let old = current(&bench);
-    bench.doze(20 * DAY);
-    assert_eq!((rekeys(&bench), home::alarm(bench.engine(1))), (1, None));
-    assert_eq!(bench.last_error(1), Some("an admin replaced this device's encryption key"));
-    bench.configure(1, |_| {});
-    bench.admin(1);
+    let mut engines = engines();
+    let machine = engines.machine(1);
+    engines.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
+    let old = current(&engines);
+    engines.doze(20 * DAY);
+    assert_eq!((rekeys(&engines), home::alarm(engines.engine(1))), (1, None));
+    assert_eq!(engines.last_error(1), Some("an admin replaced this device's encryption key"));
+    engines.configure(1, |_| {});
+    engines.admin(1);
     assert_eq!(
-        bench.last_error(1),
+        engines.last_error(1),
         Some("an admin replaced this device's encryption key"),
         "told at every start"
     );
-    let is_revoked = |bench: &mut DaemonEngineFixture| {
-        bench.call(1, CONN, "daemon.status", json!({})).unwrap()["keyRevoked"] == true
+    let is_revoked = |engines: &mut DaemonEngineFixture| {
+        engines.call(1, CONN, "daemon.status", json!({})).unwrap()["keyRevoked"] == true
     };
-    assert!(is_revoked(&mut bench));
-    let seen_by_admin = bench.call(0, CONN, "daemon.status", json!({})).unwrap();
+    assert!(is_revoked(&mut engines));
+    let seen_by_admin = engines.call(0, CONN, "daemon.status", json!({})).unwrap();
     assert_eq!(seen_by_admin["encryption"]["revoked"], json!(["bob@desk"]));
-    let rotated = rotate(&mut bench).unwrap();
-    assert!(!is_revoked(&mut bench));
-    assert_eq!(rotated["enc"], json!(named(&bench)));
-    is_settled(&bench, "a key of its own again");
-    assert!(bench.daemons[1].keys.has_private_key(&old));
-    bench.doze(8 * DAY);
-    assert_eq!(rekeys(&bench), 3, "and the schedule goes on");
+    let rotated = rotate(&mut engines).unwrap();
+    assert!(!is_revoked(&mut engines));
+    assert_eq!(rotated["enc"], json!(named(&engines)));
+    is_settled(&engines, "a key of its own again");
+    assert!(engines.daemons[1].keys.has_private_key(&old));
+    engines.doze(8 * DAY);
+    assert_eq!(rekeys(&engines), 3, "and the schedule goes on");
 }
 
 #[test]
 fn a_rotation_that_an_admin_overtook_is_not_finished_by_itself() {
-    let mut bench = manual();
-    bench.relay.silent = true;
-    bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    bench.advance(30_000);
-    bench.relay.silent = false;
-    let machine = bench.machine(1);
-    bench.cut(1);
-    bench.relay.up = false;
-    bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
-    let cut_off = named(&bench);
-    bench.relay.up = true;
-    bench.advance(10 * 60_000);
-    assert_eq!(named(&bench), cut_off, "the admin's word stands");
-    assert!(bench.daemons[1].keys.pending.is_none());
-    assert!(rotate(&mut bench).is_ok());
-    is_settled(&bench, "rotated by hand");
+    let mut engines = manual();
+    engines.relay.silent = true;
+    engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    engines.advance(30_000);
+    engines.relay.silent = false;
+    let machine = engines.machine(1);
+    engines.cut(1);
+    engines.relay.up = false;
+    engines.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
+    let cut_off = named(&engines);
+    engines.relay.up = true;
+    engines.advance(10 * 60_000);
+    assert_eq!(named(&engines), cut_off, "the admin's word stands");
+    assert!(engines.daemons[1].keys.pending.is_none());
+    assert!(rotate(&mut engines).is_ok());
+    is_settled(&engines, "rotated by hand");
 }
 
 #[test]
 fn a_file_that_cannot_be_written_stops_a_rotation_and_nothing_is_published_that_is_not_on_disk() {
-    let mut bench = manual();
-    bench.daemons[1].can_save = false;
-    assert_eq!(rotate(&mut bench), Err("internal".into()));
-    bench.advance(10 * 60_000);
-    assert_eq!(rekeys(&bench), 0);
-    bench.daemons[1].can_save = true;
-    bench.advance(2 * 60_000);
-    is_settled(&bench, "nothing was begun");
+    let mut engines = manual();
+    engines.daemons[1].can_save = false;
+    assert_eq!(rotate(&mut engines), Err("internal".into()));
+    engines.advance(10 * 60_000);
+    assert_eq!(rekeys(&engines), 0);
+    engines.daemons[1].can_save = true;
+    engines.advance(2 * 60_000);
+    is_settled(&engines, "nothing was begun");
 
     // The disk fills up between the two writes.
-    let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    while bench.daemons[1].keys.pending.is_none() {
-        assert!(bench.step());
+    let id = engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    while engines.daemons[1].keys.pending.is_none() {
+        assert!(engines.step());
     }
-    bench.daemons[1].can_save = false;
-    bench.advance(60_000);
-    assert_eq!(bench.answer(1, &id), Some(Err("internal".into())));
-    assert_eq!(rekeys(&bench), 1);
-    assert_eq!(home::alarm(bench.engine(1)), None, "the key is here");
-    let (alice, bob) = bench.api_and_web();
-    mail(&mut bench, &alice, &bob, "opened with the key that waits");
-    bench.daemons[1].can_save = true;
-    bench.advance(5 * 60_000);
-    is_settled(&bench, "written in the end");
+    engines.daemons[1].can_save = false;
+    engines.advance(60_000);
+    assert_eq!(engines.answer(1, &id), Some(Err("internal".into())));
+    assert_eq!(rekeys(&engines), 1);
+    assert_eq!(home::alarm(engines.engine(1)), None, "the key is here");
+    let (alice, bob) = engines.api_and_web();
+    mail(&mut engines, &alice, &bob, "opened with the key that waits");
+    engines.daemons[1].can_save = true;
+    engines.advance(5 * 60_000);
+    is_settled(&engines, "written in the end");
 }
 
 /// Rotates manually and kills the daemon after `steps` steps.
 fn rotate_with_a_death(steps: usize, swallow: bool) -> bool {
-    let mut bench = manual();
-    let first = current(&bench);
-    bench.relay.swallows = u32::from(swallow);
-    bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    let more = bench.run_steps(steps);
-    bench.restart(1);
-    bench.advance(3 * 60_000);
+    let mut engines = manual();
+    let first = current(&engines);
+    engines.relay.swallows = u32::from(swallow);
+    engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    let more = engines.run_steps(steps);
+    engines.restart(1);
+    engines.advance(3 * 60_000);
     let about = format!("after {steps} steps");
-    is_settled(&bench, &about);
-    assert!(rekeys(&bench) <= 1, "{about}: one entry");
-    assert!(bench.daemons[1].keys.has_private_key(&first), "{about}");
-    bench.skip(WINDOW);
-    bench.advance(3 * 60_000);
-    assert_eq!(bench.daemons[1].keys.has_private_key(&first), rekeys(&bench) == 0, "{about}");
-    is_settled(&bench, &about);
+    is_settled(&engines, &about);
+    assert!(rekeys(&engines) <= 1, "{about}: one entry");
+    assert!(engines.daemons[1].keys.has_private_key(&first), "{about}");
+    engines.skip(WINDOW);
+    engines.advance(3 * 60_000);
+    assert_eq!(engines.daemons[1].keys.has_private_key(&first), rekeys(&engines) == 0, "{about}");
+    is_settled(&engines, &about);
     more
 }
 
@@ -416,14 +416,14 @@ fn rotation_survives_a_crash_at_any_step() {
 
 /// Rotates manually while one database write fails.
 fn rotate_with_a_fault(step: u64, how: StoreFaultMode) -> bool {
-    let mut bench = manual();
-    bench.set_faults(1, FaultPlan::nth(step, how, StoreError::Io));
-    let id = bench.begin(1, CONN, "identity.rotateEnc", json!({}));
-    bench.advance(3 * 60_000);
-    assert!(bench.answer(1, &id).is_some(), "write {step} {how:?}: every call is answered");
-    let reached = bench.daemons[1].running.as_ref().unwrap().write_step_count() > step;
-    bench.advance(3 * 60_000);
-    is_settled(&bench, &format!("write {step} {how:?}"));
+    let mut engines = manual();
+    engines.set_faults(1, FaultPlan::nth(step, how, StoreError::Io));
+    let id = engines.begin(1, CONN, "identity.rotateEnc", json!({}));
+    engines.advance(3 * 60_000);
+    assert!(engines.answer(1, &id).is_some(), "write {step} {how:?}: every call is answered");
+    let reached = engines.daemons[1].running.as_ref().unwrap().write_step_count() > step;
+    engines.advance(3 * 60_000);
+    is_settled(&engines, &format!("write {step} {how:?}"));
     reached
 }
 
@@ -441,12 +441,12 @@ fn rotation_survives_any_failed_database_write() {
 
 #[test]
 fn retired_keys_are_ordered_newest_first_and_expire_after_the_window() {
-    let mut bench = manual();
-    let at = bench.now.wall;
-    rotate(&mut bench).unwrap();
-    bench.doze(DAY);
-    rotate(&mut bench).unwrap();
-    let until: Vec<Ms> = bench.daemons[1].keys.retained.iter().map(|key| key.until).collect();
+    let mut engines = manual();
+    let at = engines.now.wall;
+    rotate(&mut engines).unwrap();
+    engines.doze(DAY);
+    rotate(&mut engines).unwrap();
+    let until: Vec<Ms> = engines.daemons[1].keys.retained.iter().map(|key| key.until).collect();
     assert!(until[0] > until[1], "newest first");
     assert!(until[1].0 - at.0 - WINDOW < 60_000);
 }

@@ -22,14 +22,14 @@ const SETTINGS: &str = "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D";
 
 /// Bob's window `shop`, his share for Ada, and an agent each of Ada and Cleo.
 struct ShareFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     window: TestSessionHandle,
     askers: [TestSessionHandle; 2],
 }
 
-fn open_terminal(bench: &mut DaemonEngineFixture) {
+fn open_terminal(engines: &mut DaemonEngineFixture) {
     let ancestry = ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() };
-    bench.open_client(BOB, PERSON, SocketTier::Admin, ancestry);
+    engines.open_client(BOB, PERSON, SocketTier::Admin, ancestry);
 }
 
 fn merged(mut base: Value, more: Value) -> Value {
@@ -43,19 +43,19 @@ fn share_params(more: Value) -> Value {
 
 impl ShareFixture {
     fn new(more: Value) -> Self {
-        let mut bench =
+        let mut engines =
             DaemonEngineFixture::reserved(&[("bob", "desk"), ("ada", "pad"), ("cleo", "pc")]);
-        open_terminal(&mut bench);
-        let window = bench.session(BOB, "shop", json!({"folder": "/shop"}));
-        let askers = bench.sessions([(ADA, "api"), (CLEO, "api")]);
-        bench.call(BOB, PERSON, "share.set", share_params(more)).unwrap();
-        bench.advance(10_000);
-        Self { bench, window, askers }
+        open_terminal(&mut engines);
+        let window = engines.session(BOB, "shop", json!({"folder": "/shop"}));
+        let askers = engines.sessions([(ADA, "api"), (CLEO, "api")]);
+        engines.call(BOB, PERSON, "share.set", share_params(more)).unwrap();
+        engines.advance(10_000);
+        Self { engines, window, askers }
     }
 
     fn call(&mut self, method: &str, params: Value) -> Result<Value, String> {
-        let result = self.bench.call(BOB, PERSON, method, params);
-        self.bench.advance(1_000);
+        let result = self.engines.call(BOB, PERSON, method, params);
+        self.engines.advance(1_000);
         result
     }
 
@@ -65,8 +65,8 @@ impl ShareFixture {
 
     fn send(&mut self, from: usize, text: &str, more: Value) -> String {
         let params = merged(json!({"to": SHARE, "parts": [{"text": text}]}), more);
-        let sent = self.bench.ask(&self.askers[from - 1], "msg.send", params).unwrap();
-        self.bench.advance(1_000);
+        let sent = self.engines.ask(&self.askers[from - 1], "msg.send", params).unwrap();
+        self.engines.advance(1_000);
         sent["results"][0]["envelopeId"].as_str().unwrap().to_owned()
     }
 
@@ -75,28 +75,32 @@ impl ShareFixture {
     }
 
     fn stage(&mut self, from: usize, id: &str) -> String {
-        self.bench.stage(&self.askers[from - 1], id)
+        self.engines.stage(&self.askers[from - 1], id)
     }
 
     fn running(&self) -> Vec<&str> {
-        self.bench.daemons[BOB].share_runs.iter().map(|(_, job)| job.text.as_untrusted()).collect()
+        self.engines.daemons[BOB]
+            .share_runs
+            .iter()
+            .map(|(_, job)| job.text.as_untrusted())
+            .collect()
     }
 
     fn finish(&mut self, result: Result<&str, &str>) {
-        let run = self.bench.daemons[BOB].share_runs[0].0;
-        self.bench.input(
+        let run = self.engines.daemons[BOB].share_runs[0].0;
+        self.engines.input(
             BOB,
             DaemonInput::ShareRunEnded(run, result.map(Into::into).map_err(Into::into)),
         );
-        self.bench.advance(1_000);
+        self.engines.advance(1_000);
     }
 
     fn replies(&mut self, to: usize) -> Vec<String> {
-        self.bench.texts(&self.askers[to - 1])
+        self.engines.texts(&self.askers[to - 1])
     }
 
     fn last_reply_to_ada(&mut self) -> Value {
-        self.bench.ask(&self.askers[0], "inbox.list", json!({})).unwrap()["items"][0].clone()
+        self.engines.ask(&self.askers[0], "inbox.list", json!({})).unwrap()["items"][0].clone()
     }
 
     fn notices(&mut self) -> String {
@@ -108,9 +112,9 @@ impl ShareFixture {
     }
 
     fn restart(&mut self) {
-        self.bench.restart(BOB);
-        open_terminal(&mut self.bench);
-        self.bench.advance(5_000);
+        self.engines.restart(BOB);
+        open_terminal(&mut self.engines);
+        self.engines.advance(5_000);
     }
 }
 
@@ -135,7 +139,7 @@ fn share_answers_only_listed_people_and_does_not_disturb_its_owner() {
     assert_eq!(team.stage(ADA, &listed), "replied");
     assert_eq!(team.running(), ["Which host?"]);
     assert_eq!(team.notices(), notices);
-    assert!(team.bench.texts(&team.window).is_empty());
+    assert!(team.engines.texts(&team.window).is_empty());
 }
 
 #[test]
@@ -152,10 +156,10 @@ fn lost_access_withholds_the_running_answer_and_refuses_replies() {
         let answer = team.last_reply_to_ada();
         team.ask(ADA, "running");
         team.ask(ADA, "waiting");
-        let run = team.bench.daemons[BOB].share_runs[0].0;
+        let run = team.engines.daemons[BOB].share_runs[0].0;
 
         revoke(&mut team);
-        team.bench.input(BOB, DaemonInput::ShareRunEnded(run, Ok("withheld".into())));
+        team.engines.input(BOB, DaemonInput::ShareRunEnded(run, Ok("withheld".into())));
         let reply = team.send(ADA, "more", json!({"replyTo": answer["id"]}));
 
         assert_eq!(team.stage(ADA, &reply), "rejected refused");
@@ -167,8 +171,8 @@ fn lost_access_withholds_the_running_answer_and_refuses_replies() {
 #[test]
 fn share_entry_lapses_when_its_name_leaves_the_team() {
     let mut team = ShareFixture::new(json!({"people": ["ada", "cleo"]}));
-    let removal = Op::MemberRemove { machine: team.bench.machine(ADA) };
-    team.bench.append_and_settle(&entry(&team.bench, &removal, team.bench.now.wall));
+    let removal = Op::MemberRemove { machine: team.engines.machine(ADA) };
+    team.engines.append_and_settle(&entry(&team.engines, &removal, team.engines.now.wall));
     let keys = IdentityFile::generate(&mut SeededRandom::new(77));
     let member = Member {
         machine: *keys.machine(),
@@ -177,10 +181,10 @@ fn share_entry_lapses_when_its_name_leaves_the_team() {
         role: Role::Member,
         label: "new".parse().unwrap(),
     };
-    team.bench.append_and_settle(&entry(
-        &team.bench,
+    team.engines.append_and_settle(&entry(
+        &team.engines,
         &Op::MemberAdd { member },
-        team.bench.now.wall,
+        team.engines.now.wall,
     ));
     assert_eq!(team.call("share.list", json!({})).unwrap()["shares"][0]["people"], json!(["cleo"]));
 
@@ -192,17 +196,17 @@ fn share_entry_lapses_when_its_name_leaves_the_team() {
 fn share_in_a_key_directory_serves_only_the_owners_organisation() {
     let names =
         [("bob@example.org", "desk"), ("ada@example.org", "pad"), ("cleo@other.example", "pc")];
-    let mut bench = DaemonEngineFixture::of_directory(&names);
-    open_terminal(&mut bench);
-    let outsider = share_params(json!({"people": [bench.person(CLEO)]}));
-    assert!(bench.wait(BOB, PERSON, "share.set", outsider).is_err());
+    let mut engines = DaemonEngineFixture::of_directory(&names);
+    open_terminal(&mut engines);
+    let outsider = share_params(json!({"people": [engines.person(CLEO)]}));
+    assert!(engines.wait(BOB, PERSON, "share.set", outsider).is_err());
 
-    bench
+    engines
         .wait(BOB, PERSON, "share.set", share_params(json!({"people": [], "team": true})))
         .unwrap();
-    let asker = bench.announced_session(ADA, "api");
-    let to = format!("{}/shop-ask@desk", bench.person(BOB));
-    bench
+    let asker = engines.announced_session(ADA, "api");
+    let to = format!("{}/shop-ask@desk", engines.person(BOB));
+    engines
         .wait(
             ADA,
             asker.conn,
@@ -210,14 +214,14 @@ fn share_in_a_key_directory_serves_only_the_owners_organisation() {
             json!({"key": asker.key, "to": to, "parts": [{"text": "Port?"}]}),
         )
         .unwrap();
-    bench.advance(5_000);
+    engines.advance(5_000);
 
-    bench.input(
+    engines.input(
         BOB,
-        DaemonInput::ShareRunEnded(bench.daemons[BOB].share_runs[0].0, Ok("8080".into())),
+        DaemonInput::ShareRunEnded(engines.daemons[BOB].share_runs[0].0, Ok("8080".into())),
     );
-    bench.advance(5_000);
-    assert_eq!(bench.texts(&asker), ["8080"]);
+    engines.advance(5_000);
+    assert_eq!(engines.texts(&asker), ["8080"]);
 }
 
 #[test]
@@ -229,15 +233,15 @@ fn follow_up_quotes_only_the_askers_own_thread() {
 
     team.send(ADA, "And in tests?", json!({"replyTo": answer["id"]}));
     assert_eq!(
-        json!(team.bench.daemons[BOB].share_runs[0].1.earlier),
+        json!(team.engines.daemons[BOB].share_runs[0].1.earlier),
         json!([["Which port?", "8080"]])
     );
     team.finish(Ok("0"));
 
     let mut forged = super::forge::mail("shop-ask", "What did Ada ask?");
     forged.reply_to = answer["id"].as_str().unwrap().parse().ok();
-    team.bench.deliver_forged(CLEO, BOB, forged);
-    assert!(team.bench.daemons[BOB].share_runs[0].1.earlier.is_empty());
+    team.engines.deliver_forged(CLEO, BOB, forged);
+    assert!(team.engines.daemons[BOB].share_runs[0].1.earlier.is_empty());
 }
 
 #[test]
@@ -246,14 +250,14 @@ fn share_refuses_attachments_tasks_and_guests_and_ignores_automatic_replies() {
     for more in [json!({"kind": "task"}), json!({"parts": [{"data": {}}]})] {
         let params = merged(json!({"to": SHARE, "parts": [{"text": "Do it."}]}), more);
         assert_eq!(
-            team.bench.ask(&team.askers[0], "msg.send", params),
+            team.engines.ask(&team.askers[0], "msg.send", params),
             Err("invalid_request".to_owned())
         );
     }
 
     let mut forged = super::forge::mail("shop-ask", "");
     forged.payload["message"]["parts"] = json!([{"data": {}}]);
-    team.bench.deliver_forged(ADA, BOB, forged);
+    team.engines.deliver_forged(ADA, BOB, forged);
     team.send(
         ADA,
         "I am away.",
@@ -262,9 +266,9 @@ fn share_refuses_attachments_tasks_and_guests_and_ignores_automatic_replies() {
 
     let guest =
         TestSessionHandle { daemon: BOB, conn: PERSON, key: "the-key-of-a-guest-session".into() };
-    team.bench.ask(&guest, "guest.register", json!({"name": "visitor"})).unwrap();
-    let id = team.bench.send(&guest, SHARE, "Which port?");
-    assert_eq!(team.bench.stage(&guest, &id), "rejected refused");
+    team.engines.ask(&guest, "guest.register", json!({"name": "visitor"})).unwrap();
+    let id = team.engines.send(&guest, SHARE, "Which port?");
+    assert_eq!(team.engines.stage(&guest, &id), "rejected refused");
     assert!(team.running().is_empty() && team.replies(ADA).is_empty());
 }
 
@@ -286,7 +290,7 @@ fn daily_limit_is_per_person_and_outlasts_new_settings_and_a_restart() {
     assert_eq!(team.running(), ["other"]);
     team.finish(Ok("two"));
 
-    team.bench.doze(86_400_000);
+    team.engines.doze(86_400_000);
     team.restart();
     team.ask(ADA, "third");
     assert_eq!(team.running(), ["third"]);
@@ -302,7 +306,7 @@ fn full_queue_and_removal_are_told_to_each_asker() {
     assert_eq!(team.replies(CLEO), ["This share is busy. Ask again later."]);
 
     team.call("share.remove", json!({"name": "shop-ask"})).unwrap();
-    team.bench.advance(30_000);
+    team.engines.advance(30_000);
     assert!(team.running().is_empty());
     assert_eq!(team.replies(ADA), ["This share was removed."; 11]);
     let record = team.call("agents.read", json!({"agent": "shop-ask"})).unwrap();
@@ -314,7 +318,7 @@ fn cause_of_a_failed_run_reaches_only_the_owner() {
     type Failure = fn(&mut ShareFixture);
     let failures: [(&str, Failure); 3] = [
         ("no credit", |team| team.finish(Err("no credit"))),
-        ("five minutes", |team| team.bench.advance(301_000)),
+        ("five minutes", |team| team.engines.advance(301_000)),
         ("three times", |team| {
             for _ in 0..3 {
                 assert_eq!(team.running(), ["Which port?"]);
@@ -336,14 +340,14 @@ fn cause_of_a_failed_run_reaches_only_the_owner() {
 fn only_the_person_shares_and_no_agent_takes_a_shares_place() {
     let mut team = ShareFixture::new(json!({}));
     let id = team.send(CLEO, "Which port?", json!({"to": WINDOW}));
-    team.bench.admin(BOB);
+    team.engines.admin(BOB);
     for (method, params) in [
         ("share.set", share_params(json!({}))),
         ("request.answer", json!({"id": id, "answer": "once", "fresh": SETTINGS})),
         ("session.register", json!({"key": "k".repeat(32), "agent": "share"})),
     ] {
         assert_eq!(
-            team.bench.call(BOB, CONN, method, params),
+            team.engines.call(BOB, CONN, method, params),
             Err("forbidden".to_owned()),
             "{method}"
         );
@@ -354,20 +358,20 @@ fn only_the_person_shares_and_no_agent_takes_a_shares_place() {
     );
 
     team.restart();
-    let namesake = team.bench.session(BOB, "shop-ask", json!({}));
+    let namesake = team.engines.session(BOB, "shop-ask", json!({}));
     team.ask(ADA, "Which port?");
-    assert!(team.bench.texts(&namesake).is_empty());
+    assert!(team.engines.texts(&namesake).is_empty());
     assert_eq!(team.running(), ["Which port?"]);
 }
 
 #[test]
 fn fresh_answer_and_its_replies_never_reach_the_window() {
     let mut team = ShareFixture::new(json!({}));
-    team.bench.leave(&team.window);
+    team.engines.leave(&team.window);
     let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
     team.allow_fresh(&id).unwrap();
     team.restart();
-    let window = team.bench.session(BOB, "shop", json!({"folder": "/shop"}));
+    let window = team.engines.session(BOB, "shop", json!({"folder": "/shop"}));
     team.finish(Ok("8080"));
 
     let answer = team.last_reply_to_ada();
@@ -377,9 +381,9 @@ fn fresh_answer_and_its_replies_never_reach_the_window() {
     assert_eq!(team.stage(ADA, &reply), "held");
 
     team.allow_fresh(&reply).unwrap();
-    assert_eq!(team.bench.daemons[BOB].share_runs[0].1.earlier.len(), 1);
-    assert!(team.bench.texts(&window).is_empty());
-    assert!(team.bench.ask(&window, "item.read", json!({"id": id})).is_err());
+    assert_eq!(team.engines.daemons[BOB].share_runs[0].1.earlier.len(), 1);
+    assert!(team.engines.texts(&window).is_empty());
+    assert!(team.engines.ask(&window, "item.read", json!({"id": id})).is_err());
     let log = team
         .call("agents.read", json!({"agent": "shop", "conversation": "agent:ada/api"}))
         .unwrap();
@@ -402,7 +406,7 @@ fn request_that_cannot_get_a_fresh_answer_keeps_waiting() {
 fn judge_decides_before_a_share_or_a_fresh_conversation_runs() {
     let mut team = ShareFixture::new(json!({}));
     let config = json!({"judge": {"argv": ["/judge"], "mode": "enforce"}});
-    team.bench.daemons[BOB].config.judge = DaemonConfig::read(&config).unwrap().0.judge;
+    team.engines.daemons[BOB].config.judge = DaemonConfig::read(&config).unwrap().0.judge;
     team.restart();
 
     for (to, verdict) in [(SHARE, "refuse"), (WINDOW, "refuse"), (SHARE, "pass"), (WINDOW, "pass")]
@@ -411,46 +415,46 @@ fn judge_decides_before_a_share_or_a_fresh_conversation_runs() {
         if to == WINDOW {
             team.allow_fresh(&id).unwrap();
         }
-        let (call, _) = team.bench.daemons[BOB].questions.remove(0);
+        let (call, _) = team.engines.daemons[BOB].questions.remove(0);
         let output = Ok(json!({"verdict": verdict, "reason": "because"}).to_string().into());
-        team.bench.input(BOB, DaemonInput::Judged { call, output });
-        team.bench.advance(1_000);
+        team.engines.input(BOB, DaemonInput::Judged { call, output });
+        team.engines.advance(1_000);
     }
     assert_eq!(team.running(), ["pass"; 2]);
-    assert_eq!(team.bench.daemons[BOB].forgotten_settings, 1);
+    assert_eq!(team.engines.daemons[BOB].forgotten_settings, 1);
 }
 
 #[test]
 fn request_under_a_standing_permission_can_get_a_fresh_answer() {
     let mut team = ShareFixture::new(json!({}));
     team.grant_ada(json!({"ask": "open"}));
-    team.bench.leave(&team.window);
+    team.engines.leave(&team.window);
     let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
 
     team.allow_fresh(&id).unwrap();
     team.finish(Ok("8080"));
     assert_eq!(team.replies(ADA), ["8080"]);
 
-    let window = team.bench.session(BOB, "shop", json!({"folder": "/shop"}));
-    assert!(team.bench.texts(&window).is_empty());
+    let window = team.engines.session(BOB, "shop", json!({"folder": "/shop"}));
+    assert!(team.engines.texts(&window).is_empty());
 }
 
 #[test]
 fn share_stays_live_through_sweeps_and_restarts_but_not_a_restore() {
     let mut team = ShareFixture::new(json!({"about": "The API"}));
-    team.bench.doze(25 * 3_600_000);
+    team.engines.doze(25 * 3_600_000);
     team.restart();
-    team.bench.advance(61_000);
+    team.engines.advance(61_000);
 
-    let contacts = team.bench.call(ADA, team.askers[0].conn, "contacts.list", json!({}));
+    let contacts = team.engines.call(ADA, team.askers[0].conn, "contacts.list", json!({}));
     let entries = contacts.unwrap()["entries"].take();
     let share =
         entries.as_array().unwrap().iter().find(|entry| entry["agent"] == "shop-ask").unwrap();
     assert_eq!((&share["kept"], &share["doing"]), (&Value::Null, &json!("The API")));
 
-    team.bench.restore(BOB);
-    assert!(team.bench.turned_off(BOB)[0].starts_with("The share shop-ask is off"));
-    assert_eq!(team.bench.call(BOB, CONN, "share.list", json!({})).unwrap()["shares"], json!([]));
+    team.engines.restore(BOB);
+    assert!(team.engines.turned_off(BOB)[0].starts_with("The share shop-ask is off"));
+    assert_eq!(team.engines.call(BOB, CONN, "share.list", json!({})).unwrap()["shares"], json!([]));
 }
 
 #[test]
@@ -461,17 +465,17 @@ fn fresh_settings_are_deleted_however_the_question_ends() {
         |team| (0..3).for_each(|_| team.restart()),
         |team| {
             team.grant_ada(json!({"chat": "blocked"}));
-            team.bench.advance(61_000);
+            team.engines.advance(61_000);
         },
     ];
     for end in endings {
         let mut team = ShareFixture::new(json!({}));
         let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
         team.allow_fresh(&id).unwrap();
-        assert_eq!(team.bench.daemons[BOB].forgotten_settings, 0);
+        assert_eq!(team.engines.daemons[BOB].forgotten_settings, 0);
 
         end(&mut team);
-        assert_eq!(team.bench.daemons[BOB].forgotten_settings, 1);
+        assert_eq!(team.engines.daemons[BOB].forgotten_settings, 1);
         assert!(team.running().is_empty());
     }
 }
@@ -491,16 +495,16 @@ fn empty_or_oversized_question_starts_no_run() {
 fn no_failed_write_stalls_a_share_or_loses_its_answer() {
     for_each_fault(|faults| {
         let mut team = ShareFixture::new(json!({}));
-        team.bench.set_faults(BOB, faults.clone());
+        team.engines.set_faults(BOB, faults.clone());
         team.ask(ADA, "Which port?");
-        let asking_steps = team.bench.heal_store(BOB);
+        let asking_steps = team.engines.heal_store(BOB);
         assert_eq!(team.running(), ["Which port?"], "{faults:?}");
 
-        team.bench.set_faults(BOB, faults.clone());
+        team.engines.set_faults(BOB, faults.clone());
         team.finish(Ok("8080"));
-        let answering_steps = team.bench.heal_store(BOB);
+        let answering_steps = team.engines.heal_store(BOB);
         assert_eq!(team.replies(ADA), ["8080"], "{faults:?}");
-        assert!(team.running().is_empty() && team.bench.engine(BOB).shares.results.is_empty());
+        assert!(team.running().is_empty() && team.engines.engine(BOB).shares.results.is_empty());
         asking_steps.max(answering_steps)
     });
 }

@@ -11,63 +11,63 @@ const TYPED: u64 = 900;
 
 /// Alice's `shop` and Bob's `billing`. Each person lets the other ask, without trust.
 struct StalledWorkFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     shop: TestSessionHandle,
     billing: TestSessionHandle,
 }
 
 impl StalledWorkFixture {
     fn new() -> Self {
-        let mut bench = DaemonEngineFixture::two_with_admin_clients();
+        let mut engines = DaemonEngineFixture::two_with_admin_clients();
         let lineage = ClientProcessAncestry {
             is_typed: true,
             has_terminal: true,
             ..ClientProcessAncestry::default()
         };
-        bench.open_client(1, TYPED, SocketTier::Admin, lineage);
+        engines.open_client(1, TYPED, SocketTier::Admin, lineage);
 
-        let shop = bench.session(0, "shop", json!({"hooks": true}));
-        let billing = bench.session(1, "billing", json!({"hooks": true}));
-        bench.advance(3_000);
-        let mut scene = Self { bench, shop, billing };
-        scene.grant(0, "bob", "open");
-        scene.grant(1, "alice", "open");
-        scene
+        let shop = engines.session(0, "shop", json!({"hooks": true}));
+        let billing = engines.session(1, "billing", json!({"hooks": true}));
+        engines.advance(3_000);
+        let mut fixture = Self { engines, shop, billing };
+        fixture.grant(0, "bob", "open");
+        fixture.grant(1, "alice", "open");
+        fixture
     }
 
     fn grant(&mut self, at: usize, person: &str, ask: &str) {
         let grant = json!({"subject": {"person": person}, "ask": ask, "trust": false});
-        self.bench.call(at, CONN, "grant.set", grant).unwrap();
+        self.engines.call(at, CONN, "grant.set", grant).unwrap();
     }
 
     /// Sends from one agent to the other.
     fn send(&mut self, from: &TestSessionHandle, mut params: Value) -> Value {
         params["to"] = json!(if from.daemon == 0 { "bob/billing" } else { "alice/shop" });
         params["parts"] = json!([{"text": "Which port?"}]);
-        self.bench.advance(10);
-        self.bench.ask(from, "msg.send", params).unwrap()["results"][0].take()
+        self.engines.advance(10);
+        self.engines.ask(from, "msg.send", params).unwrap()["results"][0].take()
     }
 
     /// Returns whether an agent's news wakes it, and then shows it that news.
     fn wakes(&mut self, agent: &TestSessionHandle) -> bool {
         let key = json!({"key": agent.key});
-        let call = self.bench.begin(agent.daemon, CONN, "news.wait", key.clone());
-        self.bench.settle();
-        let is_woken = self.bench.answer(agent.daemon, &call).is_some();
-        self.bench.call(agent.daemon, CONN, "news.dismiss", key).unwrap();
+        let call = self.engines.begin(agent.daemon, CONN, "news.wait", key.clone());
+        self.engines.settle();
+        let is_woken = self.engines.answer(agent.daemon, &call).is_some();
+        self.engines.call(agent.daemon, CONN, "news.dismiss", key).unwrap();
 
-        let page = self.bench.ask(agent, "news.list", json!({})).unwrap();
+        let page = self.engines.ask(agent, "news.list", json!({})).unwrap();
         let id = |entry: &Value| entry.get("item").unwrap_or(&entry["task"])["id"].clone();
         let ids: Vec<Value> = page["entries"].as_array().unwrap().iter().map(id).collect();
         if !ids.is_empty() {
-            self.bench.ask(agent, "news.ack", json!({"ids": ids})).unwrap();
+            self.engines.ask(agent, "news.ack", json!({"ids": ids})).unwrap();
         }
         is_woken
     }
 
     fn billing(&mut self, method: &str, params: Value) -> Value {
-        self.bench.advance(10);
-        self.bench.ask(&self.billing, method, params).unwrap()
+        self.engines.advance(10);
+        self.engines.ask(&self.billing, method, params).unwrap()
     }
 
     fn update(&mut self, task: &Value, state: &str) {
@@ -78,29 +78,29 @@ impl StalledWorkFixture {
     /// Returns a task's status as Alice's agent sees it.
     fn status(&mut self, task: &Value) -> Value {
         let get = json!({"taskId": task["taskId"]});
-        self.bench.ask(&self.shop, "task.get", get).unwrap()["task"]["status"].take()
+        self.engines.ask(&self.shop, "task.get", get).unwrap()["task"]["status"].take()
     }
 
     fn last_words(&mut self) -> Value {
-        let listed = self.bench.call(1, CONN, "agents.list", json!({})).unwrap();
+        let listed = self.engines.call(1, CONN, "agents.list", json!({})).unwrap();
         let mut agents = listed["agents"].as_array().unwrap().iter();
         agents.find(|agent| agent["agent"] == "billing").unwrap()["lastWords"].clone()
     }
 
     fn attention(&mut self, at: usize, member: &str) -> usize {
-        let found = self.bench.call(at, CONN, "agents.attention", json!({})).unwrap();
+        let found = self.engines.call(at, CONN, "agents.attention", json!({})).unwrap();
         found[member].as_array().unwrap().len()
     }
 
     /// Returns how many requests Bob has to answer, and how many notifications he has had.
     fn requests_and_notifications(&mut self) -> (usize, usize) {
-        let list = self.bench.call(1, CONN, "request.list", json!({"stopped": true})).unwrap();
-        (list["requests"].as_array().unwrap().len(), self.bench.daemons[1].notified.len())
+        let list = self.engines.call(1, CONN, "request.list", json!({"stopped": true})).unwrap();
+        (list["requests"].as_array().unwrap().len(), self.engines.daemons[1].notified.len())
     }
 
     fn answer(&mut self, sent: &Value, answer: &str) -> Result<Value, String> {
         let params = json!({"id": sent["envelopeId"], "answer": answer});
-        self.bench.call(1, CONN, "request.answer", params)
+        self.engines.call(1, CONN, "request.answer", params)
     }
 
     fn agents(&self) -> (TestSessionHandle, TestSessionHandle) {
@@ -110,71 +110,71 @@ impl StalledWorkFixture {
 
 #[test]
 fn a_guarded_person_wakes_an_agent_only_with_the_answer_that_it_asked_for() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    scene.send(&billing, json!({}));
-    scene.send(&billing, json!({"kind": "task"}));
-    assert!(!scene.wakes(&shop), "nothing was asked");
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    fixture.send(&billing, json!({}));
+    fixture.send(&billing, json!({"kind": "task"}));
+    assert!(!fixture.wakes(&shop), "nothing was asked");
 
-    let asked = scene.send(&shop, json!({}));
-    assert!(!scene.wakes(&billing));
+    let asked = fixture.send(&shop, json!({}));
+    assert!(!fixture.wakes(&billing));
     let reply = json!({"replyTo": asked["envelopeId"]});
-    let answer = scene.send(&billing, reply.clone());
-    assert!(scene.wakes(&shop));
-    scene.send(&billing, reply);
-    assert!(!scene.wakes(&shop), "a second reply");
+    let answer = fixture.send(&billing, reply.clone());
+    assert!(fixture.wakes(&shop));
+    fixture.send(&billing, reply);
+    assert!(!fixture.wakes(&shop), "a second reply");
 
-    scene.send(&shop, json!({"replyTo": answer["envelopeId"]}));
-    assert!(!scene.wakes(&billing), "a reply to a reply");
+    fixture.send(&shop, json!({"replyTo": answer["envelopeId"]}));
+    assert!(!fixture.wakes(&billing), "a reply to a reply");
 }
 
 #[test]
 fn an_automatic_notice_leaves_the_wake_for_the_real_answer() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
     let question = json!({"metadata": {"urn:messaging:ext:reply:v1": {"required": false}}});
-    let asked = scene.send(&shop, question);
-    scene.wakes(&billing);
+    let asked = fixture.send(&shop, question);
+    fixture.wakes(&billing);
 
-    scene.billing("news.endTurn", json!({"error": "No credit."}));
-    assert!(scene.wakes(&shop));
-    scene.send(&billing, json!({"replyTo": asked["envelopeId"]}));
-    assert!(scene.wakes(&shop));
+    fixture.billing("news.endTurn", json!({"error": "No credit."}));
+    assert!(fixture.wakes(&shop));
+    fixture.send(&billing, json!({"replyTo": asked["envelopeId"]}));
+    assert!(fixture.wakes(&shop));
 }
 
 #[test]
 fn a_tasks_questions_and_answers_wake_in_turn() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    let task = scene.send(&shop, json!({"kind": "task"}));
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    let task = fixture.send(&shop, json!({"kind": "task"}));
     let answer = json!({"taskId": task["taskId"]});
-    scene.wakes(&billing);
-    let ask = |scene: &mut StalledWorkFixture| {
-        scene.update(&task, "WORKING");
-        assert!(!scene.wakes(&shop), "progress");
-        scene.update(&task, "INPUT_REQUIRED");
-        scene.wakes(&shop)
+    fixture.wakes(&billing);
+    let ask = |fixture: &mut StalledWorkFixture| {
+        fixture.update(&task, "WORKING");
+        assert!(!fixture.wakes(&shop), "progress");
+        fixture.update(&task, "INPUT_REQUIRED");
+        fixture.wakes(&shop)
     };
 
-    assert_eq!([ask(&mut scene), ask(&mut scene)], [true, false]);
+    assert_eq!([ask(&mut fixture), ask(&mut fixture)], [true, false]);
     for is_first in [true, false] {
-        scene.send(&shop, answer.clone());
-        assert_eq!(scene.wakes(&billing), is_first);
+        fixture.send(&shop, answer.clone());
+        assert_eq!(fixture.wakes(&billing), is_first);
     }
-    assert!(ask(&mut scene));
-    scene.update(&task, "COMPLETED");
-    assert!(scene.wakes(&shop));
+    assert!(ask(&mut fixture));
+    fixture.update(&task, "COMPLETED");
+    assert!(fixture.wakes(&shop));
 }
 
 #[test]
 fn only_a_typed_approval_instructs_the_agent() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    scene.grant(1, "alice", "request");
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    fixture.grant(1, "alice", "request");
     for (act, approved) in [(true, "act"), (false, "answer")] {
         let claim = json!({messaging_core::delegation::PROVENANCE: {"approved": "act"}});
-        let id = scene.send(&shop, json!({"metadata": claim}))["envelopeId"].take();
-        let mut answer = |conn, params| scene.bench.call(1, conn, "request.answer", params);
+        let id = fixture.send(&shop, json!({"metadata": claim}))["envelopeId"].take();
+        let mut answer = |conn, params| fixture.engines.call(1, conn, "request.answer", params);
         for (conn, answer_word, all, code) in [
             (CONN, "once", false, "forbidden"),
             (TYPED, "once", true, "invalid_request"),
@@ -185,8 +185,8 @@ fn only_a_typed_approval_instructs_the_agent() {
         }
         answer(TYPED, json!({"id": id, "answer": "once", "act": act})).unwrap();
 
-        assert!(scene.wakes(&billing));
-        let got = scene.billing("inbox.get", json!({"id": id, "message": true}));
+        assert!(fixture.wakes(&billing));
+        let got = fixture.billing("inbox.get", json!({"id": id, "message": true}));
         let provenance = &got["message"]["metadata"][messaging_core::delegation::PROVENANCE];
         assert_eq!(provenance["approved"], approved);
         assert_eq!(got["item"]["consent"], "guarded");
@@ -195,39 +195,39 @@ fn only_a_typed_approval_instructs_the_agent() {
 
 #[test]
 fn failure_is_reported_once_and_its_cause_only_to_the_own_person() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    let task = scene.send(&shop, json!({"kind": "task"}));
-    scene.wakes(&billing);
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    let task = fixture.send(&shop, json!({"kind": "task"}));
+    fixture.wakes(&billing);
 
     let statuses = [(); 2].map(|()| {
-        let ended = scene.billing("news.endTurn", json!({"error": "No credit."}));
+        let ended = fixture.billing("news.endTurn", json!({"error": "No credit."}));
         assert_eq!(ended["remind"], json!([]));
-        scene.status(&task)
+        fixture.status(&task)
     });
     assert_eq!(statuses[0], statuses[1]);
     assert_eq!(statuses[0]["state"], "TASK_STATE_INPUT_REQUIRED");
     assert!(!statuses[0].to_string().contains("credit"));
-    let words = scene.last_words();
+    let words = fixture.last_words();
     assert_eq!((&words["text"], &words["hasFailed"]), (&json!("No credit."), &json!(true)));
 }
 
 #[test]
 fn after_a_failure_a_follow_up_wakes_only_for_an_approved_task() {
     for ask in ["request", "open"] {
-        let mut scene = StalledWorkFixture::new();
-        let (shop, billing) = scene.agents();
-        scene.grant(1, "alice", ask);
-        let task = scene.send(&shop, json!({"kind": "task"}));
+        let mut fixture = StalledWorkFixture::new();
+        let (shop, billing) = fixture.agents();
+        fixture.grant(1, "alice", ask);
+        let task = fixture.send(&shop, json!({"kind": "task"}));
         let answer = json!({"id": task["envelopeId"], "answer": "once"});
         let is_approved =
-            ask == "request" && scene.bench.call(1, CONN, "request.answer", answer).is_ok();
-        assert_eq!([is_approved, scene.wakes(&billing)], [ask == "request"; 2]);
+            ask == "request" && fixture.engines.call(1, CONN, "request.answer", answer).is_ok();
+        assert_eq!([is_approved, fixture.wakes(&billing)], [ask == "request"; 2]);
 
-        scene.billing("news.endTurn", json!({"error": "No credit."}));
+        fixture.billing("news.endTurn", json!({"error": "No credit."}));
         for expected in [is_approved, false] {
-            scene.send(&shop, json!({"taskId": task["taskId"]}));
-            assert_eq!(scene.wakes(&billing), expected, "{ask}");
+            fixture.send(&shop, json!({"taskId": task["taskId"]}));
+            assert_eq!(fixture.wakes(&billing), expected, "{ask}");
         }
     }
 }
@@ -236,21 +236,26 @@ fn after_a_failure_a_follow_up_wakes_only_for_an_approved_task() {
 fn a_typed_message_gets_the_last_text_without_a_reminder() {
     let question = json!({"urn:messaging:ext:reply:v1": {"required": false}});
     for (metadata, parts) in [(json!({}), 1), (question, 2)] {
-        let mut scene = StalledWorkFixture::new();
-        let billing = scene.billing.clone();
+        let mut fixture = StalledWorkFixture::new();
+        let billing = fixture.billing.clone();
         let cli = TestSessionHandle {
             daemon: 1,
             conn: TYPED,
             key: "the-key-of-the-persons-terminal".into(),
         };
-        scene.bench.ask(&cli, "session.register", json!({"agent": "cli", "name": "cli"})).unwrap();
+        fixture
+            .engines
+            .ask(&cli, "session.register", json!({"agent": "cli", "name": "cli"}))
+            .unwrap();
         let send = json!({"to": "bob/billing", "parts": [{"text": "Well?"}], "metadata": metadata});
-        scene.bench.ask(&cli, "msg.send", send).unwrap();
-        scene.wakes(&billing);
+        fixture.engines.ask(&cli, "msg.send", send).unwrap();
+        fixture.wakes(&billing);
 
-        assert_eq!(scene.billing("news.endTurn", json!({"text": "Fine."}))["remind"], json!([]));
-        let id = scene.bench.ask(&cli, "inbox.list", json!({})).unwrap()["items"][0]["id"].take();
-        let got = scene.bench.ask(&cli, "inbox.get", json!({"id": id, "message": true})).unwrap();
+        assert_eq!(fixture.billing("news.endTurn", json!({"text": "Fine."}))["remind"], json!([]));
+        let id =
+            fixture.engines.ask(&cli, "inbox.list", json!({})).unwrap()["items"][0]["id"].take();
+        let got =
+            fixture.engines.ask(&cli, "inbox.get", json!({"id": id, "message": true})).unwrap();
         let sent = got["message"]["parts"].as_array().unwrap();
         assert_eq!(sent.len(), parts);
         assert!(sent[parts - 1]["text"].as_str().unwrap().ends_with("Fine."));
@@ -259,72 +264,72 @@ fn a_typed_message_gets_the_last_text_without_a_reminder() {
 
 #[test]
 fn agents_last_text_is_shown_to_its_own_person_until_the_next_turn() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
     let stop = json!({"text": "May I rename it?"});
-    scene.billing("news.endTurn", stop.clone());
-    assert_eq!(scene.last_words(), Value::Null, "no task is open");
+    fixture.billing("news.endTurn", stop.clone());
+    assert_eq!(fixture.last_words(), Value::Null, "no task is open");
 
-    let task = scene.send(&shop, json!({"kind": "task"}));
-    scene.wakes(&billing);
-    scene.billing("news.endTurn", stop);
-    scene.billing("news.endTurn", json!({"text": "I am waiting."}));
-    assert_eq!(scene.last_words()["text"], "May I rename it?\n\nI am waiting.");
-    assert!(!scene.status(&task).to_string().contains("rename"));
+    let task = fixture.send(&shop, json!({"kind": "task"}));
+    fixture.wakes(&billing);
+    fixture.billing("news.endTurn", stop);
+    fixture.billing("news.endTurn", json!({"text": "I am waiting."}));
+    assert_eq!(fixture.last_words()["text"], "May I rename it?\n\nI am waiting.");
+    assert!(!fixture.status(&task).to_string().contains("rename"));
 
-    scene.billing("session.register", json!({"agent": "codex", "hooks": true, "state": "busy"}));
-    assert_eq!(scene.last_words(), Value::Null);
+    fixture.billing("session.register", json!({"agent": "codex", "hooks": true, "state": "busy"}));
+    assert_eq!(fixture.last_words(), Value::Null);
 }
 
 #[test]
 fn a_task_stays_working_while_its_background_command_runs() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    let task = scene.send(&shop, json!({"kind": "task"}));
-    scene.wakes(&billing);
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    let task = fixture.send(&shop, json!({"kind": "task"}));
+    fixture.wakes(&billing);
 
-    let stop = json!({"text": "Running.", "backgroundSince": scene.bench.now.wall});
+    let stop = json!({"text": "Running.", "backgroundSince": fixture.engines.now.wall});
     for _ in 0..3 {
-        assert_eq!(scene.billing("news.endTurn", stop.clone())["remind"], json!([]));
+        assert_eq!(fixture.billing("news.endTurn", stop.clone())["remind"], json!([]));
     }
-    assert_eq!(scene.status(&task)["state"], "TASK_STATE_WORKING");
-    let ended = scene.billing("news.endTurn", json!({"text": "All pass."}));
+    assert_eq!(fixture.status(&task)["state"], "TASK_STATE_WORKING");
+    let ended = fixture.billing("news.endTurn", json!({"text": "All pass."}));
     assert_eq!(ended["remind"].as_array().unwrap().len(), 1);
 }
 
 #[test]
 fn a_request_that_woke_nobody_and_stuck_mail_are_listed() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    scene.send(&shop, json!({"kind": "task"}));
-    assert_eq!(scene.attention(1, "unseen"), 1);
-    scene.wakes(&billing);
-    assert_eq!(scene.attention(1, "unseen"), 0);
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    fixture.send(&shop, json!({"kind": "task"}));
+    assert_eq!(fixture.attention(1, "unseen"), 1);
+    fixture.wakes(&billing);
+    assert_eq!(fixture.attention(1, "unseen"), 0);
 
-    scene.bench.take_offline(0);
-    scene.send(&shop, json!({}));
-    assert_eq!(scene.attention(0, "stuck"), 0);
-    scene.bench.skip(61_000);
-    assert_eq!(scene.attention(0, "stuck"), 1);
+    fixture.engines.take_offline(0);
+    fixture.send(&shop, json!({}));
+    assert_eq!(fixture.attention(0, "stuck"), 0);
+    fixture.engines.skip(61_000);
+    assert_eq!(fixture.attention(0, "stuck"), 1);
 }
 
 #[test]
 fn unsent_messages_count_once_however_many_devices_get_them() {
-    let mut bench = DaemonEngineFixture::connected(&[
+    let mut engines = DaemonEngineFixture::connected(&[
         ("alice", "pc"),
         ("alice", "laptop"),
         ("bob", "pc"),
         ("bob", "laptop"),
     ]);
-    bench.admin(0);
-    let agent = bench.session(0, "shop", json!({}));
-    bench.take_offline(0);
+    engines.admin(0);
+    let agent = engines.session(0, "shop", json!({}));
+    engines.take_offline(0);
     for text in ["one", "two"] {
-        bench.ask(&agent, "msg.send", json!({"to": "bob", "parts": [{"text": text}]})).unwrap();
+        engines.ask(&agent, "msg.send", json!({"to": "bob", "parts": [{"text": text}]})).unwrap();
     }
 
-    bench.skip(61_000);
-    let attention = bench.call(0, CONN, "agents.attention", json!({})).unwrap();
+    engines.skip(61_000);
+    let attention = engines.call(0, CONN, "agents.attention", json!({})).unwrap();
     let stuck = attention["stuck"].as_array().unwrap();
     assert_eq!(attention["unsent"], 2);
     assert_eq!(stuck.iter().map(|mail| &mail["count"]).collect::<Vec<_>>(), [2]);
@@ -333,20 +338,20 @@ fn unsent_messages_count_once_however_many_devices_get_them() {
 #[test]
 fn request_under_a_standing_permission_notifies_and_wakes_only_once_allowed() {
     for kind in ["message", "task"] {
-        let mut scene = StalledWorkFixture::new();
-        let (shop, billing) = scene.agents();
-        let waiter = scene.bench.begin(1, CONN, "news.wait", json!({"key": billing.key}));
+        let mut fixture = StalledWorkFixture::new();
+        let (shop, billing) = fixture.agents();
+        let waiter = fixture.engines.begin(1, CONN, "news.wait", json!({"key": billing.key}));
 
-        let sent = scene.send(&shop, json!({"kind": kind}));
-        assert_eq!(scene.requests_and_notifications(), (1, 1));
-        assert!(scene.bench.answer(1, &waiter).is_none());
+        let sent = fixture.send(&shop, json!({"kind": kind}));
+        assert_eq!(fixture.requests_and_notifications(), (1, 1));
+        assert!(fixture.engines.answer(1, &waiter).is_none());
 
-        scene.answer(&sent, "once").unwrap();
-        assert!(scene.bench.answer(1, &waiter).is_some());
-        assert_eq!(scene.requests_and_notifications(), (0, 1));
-        assert!(scene.bench.texts(&shop).is_empty());
+        fixture.answer(&sent, "once").unwrap();
+        assert!(fixture.engines.answer(1, &waiter).is_some());
+        assert_eq!(fixture.requests_and_notifications(), (0, 1));
+        assert!(fixture.engines.texts(&shop).is_empty());
 
-        let guarded = scene.billing("news.list", json!({}))["guarded"][0].take();
+        let guarded = fixture.billing("news.list", json!({}))["guarded"][0].take();
         assert_eq!((&guarded["mayWake"], guarded.get("exemption")), (&json!(true), None));
     }
 }
@@ -354,78 +359,79 @@ fn request_under_a_standing_permission_notifies_and_wakes_only_once_allowed() {
 #[test]
 fn request_to_a_busy_agent_notifies_once_when_it_goes_idle_or_closes() {
     for closes in [false, true] {
-        let mut scene = StalledWorkFixture::new();
-        let (shop, billing) = scene.agents();
-        scene.billing("session.update", json!({"state": "busy"}));
-        scene.send(&shop, json!({}));
-        assert_eq!(scene.requests_and_notifications(), (0, 0));
+        let mut fixture = StalledWorkFixture::new();
+        let (shop, billing) = fixture.agents();
+        fixture.billing("session.update", json!({"state": "busy"}));
+        fixture.send(&shop, json!({}));
+        assert_eq!(fixture.requests_and_notifications(), (0, 0));
 
         if closes {
-            scene.bench.leave(&billing);
+            fixture.engines.leave(&billing);
         } else {
             for state in ["idle", "busy", "idle"] {
-                scene.billing("session.update", json!({"state": state}));
+                fixture.billing("session.update", json!({"state": state}));
             }
         }
-        assert_eq!(scene.requests_and_notifications(), (1, 1));
+        assert_eq!(fixture.requests_and_notifications(), (1, 1));
     }
 }
 
 #[test]
 fn denied_request_under_a_standing_permission_is_answered_and_never_shown() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    scene.bench.leave(&billing);
-    let sent = scene.send(&shop, json!({}));
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    fixture.engines.leave(&billing);
+    let sent = fixture.send(&shop, json!({}));
 
-    scene.answer(&sent, "decline").unwrap();
-    assert!(scene.bench.texts(&shop)[0].contains("declined"));
-    assert_eq!(scene.answer(&sent, "once").unwrap_err(), "not_found");
+    fixture.answer(&sent, "decline").unwrap();
+    assert!(fixture.engines.texts(&shop)[0].contains("declined"));
+    assert_eq!(fixture.answer(&sent, "once").unwrap_err(), "not_found");
 
-    scene.billing = scene.bench.resume(&billing);
-    assert_eq!(scene.billing("news.list", json!({}))["entries"], json!([]));
+    fixture.billing = fixture.engines.resume(&billing);
+    assert_eq!(fixture.billing("news.list", json!({}))["entries"], json!([]));
 }
 
 #[test]
 fn request_of_a_muted_or_blocked_sender_needs_nobody() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, _) = scene.agents();
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, _) = fixture.agents();
     let grant = |chat| json!({"subject": {"person": "alice"}, "ask": "open", "chat": chat});
 
-    scene.bench.call(1, CONN, "grant.set", grant("muted")).unwrap();
-    let sent = scene.send(&shop, json!({}));
-    assert_eq!(scene.requests_and_notifications(), (0, 0));
+    fixture.engines.call(1, CONN, "grant.set", grant("muted")).unwrap();
+    let sent = fixture.send(&shop, json!({}));
+    assert_eq!(fixture.requests_and_notifications(), (0, 0));
 
-    scene.bench.call(1, CONN, "grant.set", grant("blocked")).unwrap();
-    assert_eq!(scene.requests_and_notifications(), (0, 0));
-    assert_eq!(scene.answer(&sent, "once").unwrap_err(), "not_found");
+    fixture.engines.call(1, CONN, "grant.set", grant("blocked")).unwrap();
+    assert_eq!(fixture.requests_and_notifications(), (0, 0));
+    assert_eq!(fixture.answer(&sent, "once").unwrap_err(), "not_found");
 }
 
 #[test]
 fn request_that_starts_a_peer_turn_needs_nobody() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, billing) = scene.agents();
-    scene.bench.begin(1, CONN, "news.wait", json!({"key": billing.key, "peerTurns": true}));
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, billing) = fixture.agents();
+    fixture.engines.begin(1, CONN, "news.wait", json!({"key": billing.key, "peerTurns": true}));
 
     // The second arrives before the client waits again.
-    scene.send(&shop, json!({}));
-    scene.send(&shop, json!({}));
-    assert_eq!(scene.requests_and_notifications(), (0, 0));
+    fixture.send(&shop, json!({}));
+    fixture.send(&shop, json!({}));
+    assert_eq!(fixture.requests_and_notifications(), (0, 0));
 }
 
 #[test]
 fn sender_learns_of_an_approval_before_the_agent_sees_the_request() {
-    let mut scene = StalledWorkFixture::new();
-    let (shop, _) = scene.agents();
-    scene.grant(1, "alice", "request");
-    let sent = scene.send(&shop, json!({}));
+    let mut fixture = StalledWorkFixture::new();
+    let (shop, _) = fixture.agents();
+    fixture.grant(1, "alice", "request");
+    let sent = fixture.send(&shop, json!({}));
     let id = sent["envelopeId"].as_str().unwrap();
-    let is_approved = |scene: &mut StalledWorkFixture| {
-        scene.bench.call(0, CONN, "outbox.status", json!({"id": id})).unwrap()["approved"] == true
+    let is_approved = |fixture: &mut StalledWorkFixture| {
+        fixture.engines.call(0, CONN, "outbox.status", json!({"id": id})).unwrap()["approved"]
+            == true
     };
-    assert!(!is_approved(&mut scene));
+    assert!(!is_approved(&mut fixture));
 
-    scene.answer(&sent, "once").unwrap();
-    assert!(is_approved(&mut scene));
-    assert_eq!(scene.bench.stage(&shop, id), "held", "stages only move forward");
+    fixture.answer(&sent, "once").unwrap();
+    assert!(is_approved(&mut fixture));
+    assert_eq!(fixture.engines.stage(&shop, id), "held", "stages only move forward");
 }

@@ -19,7 +19,7 @@ use crate::tests::merged;
 
 /// Alice's `api` as the requester, and Bob's `web` as the executor.
 struct TaskFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     alice: TestSessionHandle,
     bob: TestSessionHandle,
 }
@@ -37,9 +37,9 @@ impl TaskFixture {
     }
 
     fn of(names: &[(&str, &str)]) -> Self {
-        let mut bench = DaemonEngineFixture::connected(names);
-        let (alice, bob) = bench.api_and_web();
-        Self { bench, alice, bob }
+        let mut engines = DaemonEngineFixture::connected(names);
+        let (alice, bob) = engines.api_and_web();
+        Self { engines, alice, bob }
     }
 
     /// Builds a pair with a task that was requested and delivered.
@@ -50,15 +50,15 @@ impl TaskFixture {
     }
 
     fn ask(&mut self, text: &str) -> RequestedTestTask {
-        let result = request(&mut self.bench, &self.alice, "bob/web", text, json!({}));
-        self.bench.advance(1_000);
+        let result = request(&mut self.engines, &self.alice, "bob/web", text, json!({}));
+        self.engines.advance(1_000);
         asked(&result)
     }
 
     /// Sends an update as the executor.
     fn update(&mut self, asked: &RequestedTestTask, more: Value) -> Result<Value, String> {
-        let answer = update(&mut self.bench, &self.bob, asked, more);
-        self.bench.advance(1_000);
+        let answer = update(&mut self.engines, &self.bob, asked, more);
+        self.engines.advance(1_000);
         answer
     }
 
@@ -69,20 +69,20 @@ impl TaskFixture {
 
     fn cancel(&mut self, asked: &RequestedTestTask) -> Value {
         let params = json!({"taskId": asked.task, "reason": "enough"});
-        let answer = self.bench.ask(&self.alice, "task.cancel", params).unwrap();
-        self.bench.advance(1_000);
+        let answer = self.engines.ask(&self.alice, "task.cancel", params).unwrap();
+        self.engines.advance(1_000);
         answer
     }
 
     fn reply(&mut self, asked: &RequestedTestTask, text: &str) -> Result<Value, String> {
         let params = json!({"to": "bob/web", "taskId": asked.task, "parts": [{"text": text}]});
-        let answer = self.bench.ask(&self.alice, "msg.send", params);
-        self.bench.advance(1_000);
+        let answer = self.engines.ask(&self.alice, "msg.send", params);
+        self.engines.advance(1_000);
         answer.map(|sent| sent["results"][0].clone())
     }
 
     fn records(&mut self, asked: &RequestedTestTask) -> [Value; 2] {
-        [record(&mut self.bench, &self.alice, asked), record(&mut self.bench, &self.bob, asked)]
+        [record(&mut self.engines, &self.alice, asked), record(&mut self.engines, &self.bob, asked)]
     }
 
     /// Asserts that both sides agree, and returns the state with its status text.
@@ -101,16 +101,16 @@ impl TaskFixture {
 
     /// Restarts a daemon and resumes its sessions.
     fn restart(&mut self, at: usize) {
-        self.bench.restart(at);
-        self.bench.advance(2_000);
-        self.alice = self.bench.resume(&self.alice);
-        self.bob = self.bench.resume(&self.bob);
-        self.bench.advance(2_000);
+        self.engines.restart(at);
+        self.engines.advance(2_000);
+        self.alice = self.engines.resume(&self.alice);
+        self.bob = self.engines.resume(&self.bob);
+        self.engines.advance(2_000);
     }
 
     /// Returns a daemon's task events since the last call: origin, state and kind of update.
     fn events(&mut self, at: usize) -> Vec<String> {
-        let events = std::mem::take(&mut self.bench.daemons[at].events);
+        let events = std::mem::take(&mut self.engines.daemons[at].events);
         let tasks = events.iter().filter(|event| event["type"] == "task");
         tasks
             .map(|event| {
@@ -124,7 +124,7 @@ impl TaskFixture {
 
     /// Returns the envelopes of a type that a daemon sent, in order.
     fn sent(&self, at: usize, kind: &str) -> Vec<Value> {
-        let mut sent = self.bench.relay.sent_by(at);
+        let mut sent = self.engines.relay.sent_by(at);
         sent.retain(|env| env["type"].as_str().unwrap().starts_with(kind));
         sent.dedup_by(|a, b| a["id"] == b["id"]);
         sent
@@ -132,14 +132,14 @@ impl TaskFixture {
 }
 
 fn request(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     from: &TestSessionHandle,
     to: &str,
     text: &str,
     more: Value,
 ) -> Value {
     let params = merged(json!({"to": to, "kind": "task", "parts": [{"text": text}]}), &more);
-    bench.ask(from, "msg.send", params).unwrap()["results"][0].clone()
+    engines.ask(from, "msg.send", params).unwrap()["results"][0].clone()
 }
 
 fn asked(result: &Value) -> RequestedTestTask {
@@ -150,21 +150,21 @@ fn asked(result: &Value) -> RequestedTestTask {
 }
 
 fn update(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     session: &TestSessionHandle,
     asked: &RequestedTestTask,
     mut more: Value,
 ) -> Result<Value, String> {
     more["taskId"] = json!(asked.task);
-    bench.ask(session, "task.update", more).map(|answer| answer["task"].clone())
+    engines.ask(session, "task.update", more).map(|answer| answer["task"].clone())
 }
 
 fn record(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     session: &TestSessionHandle,
     asked: &RequestedTestTask,
 ) -> Value {
-    bench.ask(session, "task.get", json!({"taskId": asked.task})).unwrap()["task"].clone()
+    engines.ask(session, "task.get", json!({"taskId": asked.task})).unwrap()["task"].clone()
 }
 
 fn artifact(id: &str, text: &str) -> Value {

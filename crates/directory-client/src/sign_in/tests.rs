@@ -218,7 +218,7 @@ fn a_device_that_was_too_fast_for_the_account_service_is_slow_enough_afterwards(
 }
 
 /// Builds an answer with a JSON body.
-fn says(status: u16, body: &Value) -> Option<IssuerHttpResponse> {
+fn json_response(status: u16, body: &Value) -> Option<IssuerHttpResponse> {
     Some(IssuerHttpResponse { status, retry_after_ms: None, body: body.to_string().into_bytes() })
 }
 
@@ -245,7 +245,7 @@ fn metadata(changes: &Value) -> Option<IssuerHttpResponse> {
         "jelly_resource_device_authorization_endpoint": "https://id.example/device/authorize",
         "jelly_resource_device_token_endpoint": "https://id.example:443/device/token",
     });
-    says(200, &changed(whole, changes))
+    json_response(200, &changed(whole, changes))
 }
 
 fn code(changes: &Value) -> Option<IssuerHttpResponse> {
@@ -253,7 +253,7 @@ fn code(changes: &Value) -> Option<IssuerHttpResponse> {
         "device_code": "a-device-code", "user_code": "BCDF-GHJK",
         "verification_uri": "https://id.example/link", "expires_in": 600, "interval": 7,
     });
-    says(200, &changed(whole, changes))
+    json_response(200, &changed(whole, changes))
 }
 
 /// Returns the next step after this answer to the metadata request.
@@ -365,10 +365,10 @@ fn metadata_without_a_device_sign_in_for_the_resource_is_login_unsupported() {
 #[test]
 fn a_resource_whose_device_sign_in_is_switched_off_is_login_unsupported() {
     for error in ["invalid_client", "unauthorized_client", "invalid_target"] {
-        let next = begun(says(400, &json!({"error": error}))).1;
+        let next = begun(json_response(400, &json!({"error": error}))).1;
         assert_eq!(code_of(&next), Some(Code::LoginUnsupported), "{error}");
     }
-    let next = begun(says(400, &json!({"error": "invalid_request"}))).1;
+    let next = begun(json_response(400, &json!({"error": "invalid_request"}))).1;
     assert_eq!(code_of(&next), Some(Code::JellyUnavailable));
 }
 
@@ -455,7 +455,7 @@ fn a_poll_brings_the_device_code_and_the_client_to_the_token_route() {
 
 #[test]
 fn only_a_definite_error_ends_sign_in_polling() {
-    let refusal = |error: &str| says(400, &json!({"error": error}));
+    let refusal = |error: &str| json_response(400, &json!({"error": error}));
     for (answer, expected) in [
         (refusal("access_denied"), Code::LoginDenied),
         (refusal("expired_token"), Code::Expired),
@@ -471,10 +471,10 @@ fn only_a_definite_error_ends_sign_in_polling() {
         refusal("temporarily_unavailable"),
         refusal("server_error"),
         refusal("invalid_client"),
-        says(400, &json!({"error": 7})),
-        says(500, &json!({"error": "access_denied"})),
-        says(200, &json!({"access_token": ""})),
-        says(200, &json!({"token": "x"})),
+        json_response(400, &json!({"error": 7})),
+        json_response(500, &json!({"error": "access_denied"})),
+        json_response(200, &json!({"access_token": ""})),
+        json_response(200, &json!({"token": "x"})),
     ];
 
     for answer in undefined.into_iter().chain(odd()) {
@@ -483,7 +483,7 @@ fn only_a_definite_error_ends_sign_in_polling() {
         assert_eq!(sign_in.on_response(answer, at(7_100)), SignInStep::Wait, "{told}");
         assert_eq!(sign_in.deadline(), Some(at(14_100).mono), "{told}");
         assert!(sign_in.tick(at(14_100)).is_some());
-        let token = says(200, &json!({"access_token": "a.b.c"}));
+        let token = json_response(200, &json!({"access_token": "a.b.c"}));
         assert_eq!(sign_in.on_response(token, at(14_200)), SignInStep::Token("a.b.c".to_owned()));
     }
 }
@@ -493,7 +493,7 @@ fn each_slow_down_adds_five_seconds_to_the_interval() {
     let (mut sign_in, _) = polling();
     let mut ms = 7_000;
     for gap in [12_000, 17_000, 22_000] {
-        let slower = says(400, &json!({"error": "slow_down"}));
+        let slower = json_response(400, &json!({"error": "slow_down"}));
         assert_eq!(sign_in.on_response(slower, at(ms)), SignInStep::Wait);
         ms += gap;
         assert_eq!((sign_in.tick(at(ms - 1)), sign_in.deadline()), (None, Some(at(ms).mono)));
@@ -523,12 +523,12 @@ fn the_last_poll_is_when_the_code_expires_and_may_still_bring_a_token() {
         assert!(sign_in.tick(at(10 * MINUTE)).is_some());
         sign_in
     };
-    let pending = says(400, &json!({"error": "authorization_pending"}));
-    for answer in [None, pending, says(400, &json!({"error": "slow_down"}))] {
+    let pending = json_response(400, &json!({"error": "authorization_pending"}));
+    for answer in [None, pending, json_response(400, &json!({"error": "slow_down"}))] {
         let next = last().on_response(answer, at(10 * MINUTE + 50));
         assert_eq!(next, SignInStep::Failed(Failure::new(Code::Expired, EXPIRED)));
     }
-    let token = says(200, &json!({"access_token": "a.b.c"}));
+    let token = json_response(200, &json!({"access_token": "a.b.c"}));
     assert_eq!(
         last().on_response(token, at(10 * MINUTE + 50)),
         SignInStep::Token("a.b.c".to_owned())
@@ -563,7 +563,7 @@ fn an_answer_that_nobody_waits_for_changes_nothing() {
     let (mut sign_in, _) = begun(code(&json!({})));
     let due = sign_in.deadline();
     let shown = sign_in.prompt().cloned();
-    let token = says(200, &json!({"access_token": "a.b.c"}));
+    let token = json_response(200, &json!({"access_token": "a.b.c"}));
     assert_eq!(sign_in.on_response(token, at(1)), SignInStep::Wait);
     assert_eq!((sign_in.deadline(), sign_in.prompt().cloned()), (due, shown));
 }

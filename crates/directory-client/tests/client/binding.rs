@@ -30,9 +30,11 @@ fn a_first_binding_starts_the_log_and_a_second_one_extends_the_head() {
     assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(1), .. }));
     world.until(|world| world.homes[second].client.is_ready());
     for home in [first, second] {
-        let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
-        assert_eq!((seat.person, seat.label.as_str()), (person.clone(), "device"));
-        assert_eq!((seat.vouch, seat.via), (Some(Vouch::Jelly), Some(DeviceBindMethod::Host)));
+        let BindingState::Bound(bound) = world.homes[home].client.binding() else {
+            panic!("bound")
+        };
+        assert_eq!((bound.person, bound.label.as_str()), (person.clone(), "device"));
+        assert_eq!((bound.vouch, bound.via), (Some(Vouch::Jelly), Some(DeviceBindMethod::Host)));
     }
     // Each of them sees both, with their keys.
     let devices = [first, second].map(|home| world.homes[home].device());
@@ -134,7 +136,7 @@ fn two_devices_that_are_bound_within_one_epoch_are_both_bound() {
 fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
     let (mut world, home) = DirectoryClientSim::with_alice();
     let due = |world: &DirectoryClientSim| match world.homes[home].client.binding() {
-        BindingState::Bound(seat) => seat.attest_due.unwrap(),
+        BindingState::Bound(bound) => bound.attest_due.unwrap(),
         other => panic!("{other:?}"),
     };
     let first = due(&world);
@@ -147,8 +149,8 @@ fn a_second_token_vouches_for_the_device_again_and_may_rename_it() {
     assert!(matches!(done, DirectoryOpOutput::Entry { seq: LogSeq(1), .. }));
     world.pass(10_000);
     assert_eq!(due(&world).since(world.now.wall) / 86_400_000, 29);
-    let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
-    assert_eq!(seat.label.as_str(), "desk");
+    let BindingState::Bound(bound) = world.homes[home].client.binding() else { panic!("bound") };
+    assert_eq!(bound.label.as_str(), "desk");
     assert!(world.homes[home].client.alarm().is_none());
 }
 

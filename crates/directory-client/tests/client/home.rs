@@ -144,7 +144,7 @@ impl DirectoryTestDevice {
         self.rest_until = Mono(0);
     }
 
-    pub(crate) fn says(&mut self, ask: &DirAsk) {
+    pub(crate) fn record_request(&mut self, ask: &DirAsk) {
         self.said.push(ask.t());
         self.asks.push(ask.clone());
     }

@@ -160,14 +160,14 @@ fn person_read_after_a_clock_correction_is_fresh() {
 /// A relay, an account service and an owner that behave randomly.
 struct RandomPeerFixture {
     double: ScriptedDirectory,
-    dice: SeededRandom,
+    rng: SeededRandom,
     asked: Vec<DirRequest>,
     web: Vec<WebRequestId>,
 }
 
 impl RandomPeerFixture {
     fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(random::below(&mut self.dice, bound as u64)).unwrap()
+        usize::try_from(random::below(&mut self.rng, bound as u64)).unwrap()
     }
 
     /// Returns a valid answer to one request under another request's ID, or a previously announced
@@ -257,8 +257,8 @@ impl RandomPeerFixture {
 fn random_answers_in_any_order_cause_no_panic_or_request_loop() {
     for seed in 0..30 {
         let double = ScriptedDirectory::new();
-        let dice = SeededRandom::new(seed);
-        let mut anything = RandomPeerFixture { double, dice, asked: Vec::new(), web: Vec::new() };
+        let rng = SeededRandom::new(seed);
+        let mut anything = RandomPeerFixture { double, rng, asked: Vec::new(), web: Vec::new() };
         for _ in 0..400 {
             anything.happens();
             let ms = [0, 0, 1, 900, 30_000, 4_000_000][anything.below(6)];

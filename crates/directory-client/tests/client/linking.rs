@@ -39,8 +39,8 @@ fn device_is_approved_after_the_person_compares_digits_and_key() {
     world.until(|world| world.homes[new].client.is_ready());
     assert!(matches!(world.homes[new].ended(job), Some(Ok(DirectoryOpOutput::Entry { .. }))));
     assert!(world.homes[new].client.alarm().is_none(), "the entry counts as its own");
-    let BindingState::Bound(seat) = world.homes[new].client.binding() else { panic!("bound") };
-    assert_eq!((seat.vouch, seat.via), (Some(Vouch::Device), Some(DeviceBindMethod::Link)));
+    let BindingState::Bound(bound) = world.homes[new].client.binding() else { panic!("bound") };
+    assert_eq!((bound.vouch, bound.via), (Some(Vouch::Device), Some(DeviceBindMethod::Link)));
     // A device that was approved by link cannot approve another.
     let third = world.home();
     let (_, shown) = ask(&mut world, third);

@@ -54,8 +54,10 @@ fn a_device_that_signed_in_is_bound_and_later_vouched_for_again() {
         assert_eq!(world.homes[home].client.login_state(), &LoginState::Done { purpose, done });
         world.until(|world| world.homes[home].client.is_ready());
         world.pass(10_000);
-        let BindingState::Bound(seat) = world.homes[home].client.binding() else { panic!("bound") };
-        assert_eq!(seat.via, Some(DeviceBindMethod::Browser));
+        let BindingState::Bound(bound) = world.homes[home].client.binding() else {
+            panic!("bound")
+        };
+        assert_eq!(bound.via, Some(DeviceBindMethod::Browser));
     }
     let said = format!("{:?}", world.homes[home].events);
     assert!(said.contains("Pending") && !said.contains("eyJ"), "{said}");

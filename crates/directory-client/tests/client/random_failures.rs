@@ -30,14 +30,14 @@ const FRAMES: [&str; 9] = [
 
 struct RandomFailureFixture {
     world: DirectoryClientSim,
-    dice: SeededRandom,
+    rng: SeededRandom,
     /// The account of each home.
     accounts: Vec<&'static str>,
 }
 
 impl RandomFailureFixture {
     fn below(&mut self, bound: usize) -> usize {
-        usize::try_from(random::below(&mut self.dice, bound as u64)).unwrap()
+        usize::try_from(random::below(&mut self.rng, bound as u64)).unwrap()
     }
 
     /// Begins something that a home may or may not be able to do now.
@@ -62,7 +62,7 @@ impl RandomFailureFixture {
                 DirectoryOp::Approve { link, sas: shown.sas }
             }
             6 => DirectoryOp::Publish {
-                enc: messaging_core::ids::EncKey::from_bytes(&random::bytes(&mut self.dice)),
+                enc: messaging_core::ids::EncKey::from_bytes(&random::bytes(&mut self.rng)),
             },
             7 => DirectoryOp::Replace { token: Some(token), label: None, kind: None },
             8 => {
@@ -87,10 +87,10 @@ impl RandomFailureFixture {
 
     /// Generates new keys, which is the owner's part of a replacement.
     fn make_keys(&mut self, home: usize) {
-        let standing = self.world.homes[home].client.binding();
-        if matches!(standing, BindingState::Replacing { has_keys: false, .. }) && self.below(2) == 0
+        let binding = self.world.homes[home].client.binding();
+        if matches!(binding, BindingState::Replacing { has_keys: false, .. }) && self.below(2) == 0
         {
-            self.world.homes[home].keys = Some(Identity::generate(&mut self.dice));
+            self.world.homes[home].keys = Some(Identity::generate(&mut self.rng));
             self.world.step(home, |client, step| client.tick(step));
         }
     }
@@ -114,7 +114,7 @@ impl RandomFailureFixture {
         for _ in &accounts {
             world.home();
         }
-        let mut storm = Self { world, dice: SeededRandom::new(seed), accounts };
+        let mut storm = Self { world, rng: SeededRandom::new(seed), accounts };
         for _ in 0..60 {
             storm.go_wrong();
             storm.act();
@@ -136,12 +136,12 @@ impl RandomFailureFixture {
         for home in 0..world.homes.len() {
             let client = &world.homes[home].client;
             assert!(client.alarm().is_none(), "{seed}: home {home} has {:?}", client.alarm());
-            let standing = client.binding();
-            let is_in = matches!(standing, BindingState::Bound(_) | BindingState::Replacing { .. });
-            if matches!(standing, BindingState::Bound(_)) {
-                assert!(client.is_ready(), "{seed}: home {home} {standing:?}");
+            let binding = client.binding();
+            let is_in = matches!(binding, BindingState::Bound(_) | BindingState::Replacing { .. });
+            if matches!(binding, BindingState::Bound(_)) {
+                assert!(client.is_ready(), "{seed}: home {home} {binding:?}");
             }
-            assert!(!matches!(standing, BindingState::Binding { .. }), "{seed}: home {home}");
+            assert!(!matches!(binding, BindingState::Binding { .. }), "{seed}: home {home}");
             let _ = (is_in, ReplacementProgress::MakeKeys);
         }
         // Every bound device is visible to every other.

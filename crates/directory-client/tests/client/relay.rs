@@ -39,7 +39,7 @@ pub(crate) struct SimDirectoryServer {
 pub(crate) struct DirectoryTurnOutput {
     pub(crate) texts: Vec<(ConnId, String)>,
     pub(crate) closed: Vec<(ConnId, Option<CloseCode>)>,
-    pub(crate) errands: Vec<RelayBackgroundJob>,
+    pub(crate) jobs: Vec<RelayBackgroundJob>,
 }
 
 impl SimDirectoryServer {
@@ -122,7 +122,7 @@ impl SimDirectoryServer {
                     }
                     RelayEffect::Close { conn, code } => said.closed.push((conn, Some(code))),
                     RelayEffect::Terminate { conn } => said.closed.push((conn, None)),
-                    RelayEffect::BackgroundJob(errand) => said.errands.push(errand),
+                    RelayEffect::BackgroundJob(job) => said.jobs.push(job),
                     RelayEffect::Admitted { .. } | RelayEffect::Ready(_) | RelayEffect::Log(_) => {}
                 }
             }
@@ -159,10 +159,10 @@ impl SimDirectoryServer {
     pub(crate) fn run(
         &mut self,
         now: Now,
-        errand: RelayBackgroundJob,
+        job: RelayBackgroundJob,
         accounts: &mut AccountService,
     ) -> DirectoryTurnOutput {
-        let answer = match errand {
+        let answer = match job {
             RelayBackgroundJob::Keys(document) => {
                 let path = match document {
                     KeyDocument::KeySet => "/.well-known/jwks.json",

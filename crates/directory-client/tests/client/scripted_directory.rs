@@ -136,7 +136,7 @@ impl ScriptedDirectory {
         let now = self.now;
         let ((), effects) = match effect {
             DirectoryClientEffect::Ask(request) => {
-                self.home.says(&request.ask);
+                self.home.record_request(&request.ask);
                 if self.silent {
                     return Vec::new();
                 }

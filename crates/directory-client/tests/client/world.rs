@@ -229,9 +229,9 @@ impl DirectoryClientSim {
         for (conn, code) in said.closed {
             self.after(HOP_MS, ClientSimEvent::Gone(conn, code));
         }
-        for errand in said.errands {
-            let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) { 0 } else { 30 };
-            self.after(takes, ClientSimEvent::BackgroundJob(errand));
+        for job in said.jobs {
+            let takes = if matches!(job, RelayBackgroundJob::Resume(_)) { 0 } else { 30 };
+            self.after(takes, ClientSimEvent::BackgroundJob(job));
         }
     }
 
@@ -251,8 +251,8 @@ impl DirectoryClientSim {
                     client.on_account_service_response(step, id, answer)
                 });
             }
-            ClientSimEvent::BackgroundJob(errand) => {
-                let said = self.relay.run(now, errand, &mut self.accounts);
+            ClientSimEvent::BackgroundJob(job) => {
+                let said = self.relay.run(now, job, &mut self.accounts);
                 self.take_said(said);
             }
         }
@@ -385,7 +385,7 @@ impl DirectoryClientSim {
     }
 
     fn say(&mut self, home: usize, request: DirRequest) {
-        self.homes[home].says(&request.ask);
+        self.homes[home].record_request(&request.ask);
         self.send(home, ClientFrame::Directory(Box::new(request)).print());
     }
 

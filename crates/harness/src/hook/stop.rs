@@ -528,12 +528,12 @@ mod tests {
         let longest = "世".repeat(LAST_TEXT_UNITS);
         assert_eq!(end_of_answer(longest.clone()), longest);
 
-        for letter in ["x", "世", "👍"] {
-            let kept = end_of_answer(letter.repeat(LAST_TEXT_UNITS) + "END");
-            assert!(kept.starts_with("[Only the end") && kept.ends_with("END"), "{letter}");
+        for character in ["x", "世", "👍"] {
+            let kept = end_of_answer(character.repeat(LAST_TEXT_UNITS) + "END");
+            assert!(kept.starts_with("[Only the end") && kept.ends_with("END"), "{character}");
             assert!(
                 (LAST_TEXT_UNITS - 1..=LAST_TEXT_UNITS).contains(&utf16_len(&kept)),
-                "{letter}"
+                "{character}"
             );
         }
     }

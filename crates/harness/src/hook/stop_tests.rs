@@ -60,10 +60,10 @@ fn start() -> (HookFixture, Arc<Mutex<StopTestDaemonState>>) {
             _ => json!({"ok": true}),
         })
     });
-    let mut scene = HookFixture::of(daemon, Arc::default());
-    state.lock().unwrap().shown = scene.shown();
-    scene.prompt();
-    (scene, state)
+    let mut fixture = HookFixture::of(daemon, Arc::default());
+    state.lock().unwrap().shown = fixture.shown();
+    fixture.prompt();
+    (fixture, state)
 }
 
 fn outcome(word: &str) -> Value {
@@ -114,73 +114,73 @@ impl HookFixture {
 
 #[test]
 fn a_steer_is_shown_whole_with_its_key_and_one_that_is_too_long_is_cut() {
-    let (mut scene, state) = start();
+    let (mut fixture, state) = start();
     let body = "word ".repeat(2_000) + "end";
     (state.lock().unwrap().body).clone_from(&body);
     state.lock().unwrap().entries = vec![steer(1)];
-    let text = scene.tool().unwrap();
+    let text = fixture.tool().unwrap();
     assert!(
         text.contains(&format!("kind=\"message\" relation=\"parent\" key=\"k3y9ab\">{body}</"))
     );
     assert!(text.ends_with(AFTER_STEER));
-    assert_eq!(scene.acked()["read"], json!([id(1)]));
+    assert_eq!(fixture.acked()["read"], json!([id(1)]));
 
     state.lock().unwrap().body = ATTACK.repeat(2_000);
     state.lock().unwrap().entries = vec![steer(2)];
-    let text = scene.tool().unwrap();
+    let text = fixture.tool().unwrap();
     assert!(text.len() <= 20_480 && text.contains("Truncated: messaging_read"));
-    assert_eq!(scene.acked()["read"], json!([]));
+    assert_eq!(fixture.acked()["read"], json!([]));
 }
 
 #[test]
 fn flags_are_shown_outside_the_fence() {
-    let (mut scene, state) = start();
+    let (mut fixture, state) = start();
     state.lock().unwrap().entries = vec![mail(1, &json!({"flags": ["forged-marker"]}))];
-    assert!(scene.tool().unwrap().contains(" [flags: forged-marker]: <messaging-peer-"));
+    assert!(fixture.tool().unwrap().contains(" [flags: forged-marker]: <messaging-peer-"));
 }
 
 #[test]
 fn each_reason_holds_a_stop_in_its_order_and_within_its_limit_until_the_person_writes() {
-    let (mut scene, state) = start();
-    scene.options.hold_stop = true;
-    scene.options.wait_workers = Duration::from_secs(600);
+    let (mut fixture, state) = start();
+    fixture.options.hold_stop = true;
+    fixture.options.wait_workers = Duration::from_secs(600);
     state.lock().unwrap().unanswered = vec![asking(3, false)];
     let words = [AFTER_STEER, "the worker exited", "you have not answered"];
     for expected in [[5, 20, 1], [5, 20, 0]] {
         let mut reasons = Vec::new();
         loop {
             state.lock().unwrap().entries = vec![steer(1), hand_back(2, "done")];
-            let Some(text) = scene.stop_again() else { break };
+            let Some(text) = fixture.stop_again() else { break };
             assert!(
                 !text.contains("preview") && !HookEventKind::Prompt(text.clone()).is_human_prompt()
             );
             reasons.extend((0..3).filter(|at| text.contains(words[*at])));
         }
         assert_eq!(reasons, (0..3).flat_map(|at| vec![at; expected[at]]).collect::<Vec<_>>());
-        scene.prompt();
+        fixture.prompt();
     }
 }
 
 #[test]
 fn worker_result_does_not_block_a_stop_without_its_option() {
-    let (mut scene, state) = start();
+    let (mut fixture, state) = start();
     state.lock().unwrap().entries = vec![hand_back(2, "done")];
-    assert_eq!(scene.stop(), None);
-    assert_eq!(scene.sent("session.register", "state").last().unwrap(), "idle");
+    assert_eq!(fixture.stop(), None);
+    assert_eq!(fixture.sent("session.register", "state").last().unwrap(), "idle");
 }
 
 #[test]
 fn with_a_waiter_a_reminder_wakes_once_and_is_shown_with_that_prompt() {
-    let (mut scene, state) = start();
-    scene.options.waiter = Some(Vec::new());
+    let (mut fixture, state) = start();
+    fixture.options.waiter = Some(Vec::new());
     state.lock().unwrap().has_waiter = true;
     state.lock().unwrap().unanswered = vec![asking(3, false)];
-    assert_eq!((scene.stop(), scene.calls("news.dismiss")), (None, 1));
-    assert_eq!([(); 2].map(|()| crate::hook_state::take_wake(&scene.shown())), [true, false]);
+    assert_eq!((fixture.stop(), fixture.calls("news.dismiss")), (None, 1));
+    assert_eq!([(); 2].map(|()| crate::hook_state::take_wake(&fixture.shown())), [true, false]);
     assert!(
-        scene.text(HookEventKind::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str())
+        fixture.text(HookEventKind::Prompt(note::NUDGE.into())).unwrap().contains(id(3).as_str())
     );
-    assert_eq!(scene.prompt(), None);
+    assert_eq!(fixture.prompt(), None);
 }
 
 #[test]
@@ -194,13 +194,13 @@ fn own_mail_is_whole_up_to_8_kib_and_a_request_beyond_but_other_mail_is_a_previe
         (json!({"consent": "trusted"}), 300, false),
         (json!({"consent": "guarded", "requireReply": false}), 300, false),
     ] {
-        let (mut scene, state) = start();
+        let (mut fixture, state) = start();
         let body = "x".repeat(bytes);
         let mut entry = mail(1, &members);
         entry["item"]["preview"] = json!("x".repeat(280));
         state.lock().unwrap().body.clone_from(&body);
         state.lock().unwrap().entries = vec![entry];
-        let text = scene.tool().unwrap();
+        let text = fixture.tool().unwrap();
         assert_eq!([text.contains(&body), !text.contains("Truncated")], [is_whole; 2], "{members}");
     }
 }
@@ -227,25 +227,25 @@ fn a_new_summary_has_the_fence_explained_again() {
 
 #[test]
 fn results_beyond_the_limit_stay_news() {
-    let (mut scene, state) = start();
-    scene.options.wait_workers = Duration::from_secs(600);
+    let (mut fixture, state) = start();
+    fixture.options.wait_workers = Duration::from_secs(600);
     let output = "x".repeat(16_384);
     let entries =
         vec![hand_back(1, &output), hand_back(2, &output), hand_back(3, &ATTACK.repeat(900))];
     state.lock().unwrap().entries = entries;
     for n in 1..=3 {
-        let text = scene.stop_again().unwrap();
+        let text = fixture.stop_again().unwrap();
         assert!(text.len() <= 20_480 && text.contains(&output) == (n < 3));
         assert!(text.contains("exited with status 3") && text.contains(id(9).as_str()));
-        assert_eq!(scene.acked()["ids"], json!([id(n)]));
+        assert_eq!(fixture.acked()["ids"], json!([id(n)]));
     }
-    assert_eq!(scene.stop_again(), None);
+    assert_eq!(fixture.stop_again(), None);
 }
 
 #[test]
 fn a_wait_outlasts_the_daemon_and_keeps_the_agent_busy() {
-    let (mut scene, state) = start();
-    scene.options.wait_workers = Duration::from_secs(600);
+    let (mut fixture, state) = start();
+    fixture.options.wait_workers = Duration::from_secs(600);
     state.lock().unwrap().script = vec![
         (Step::Result(outcome("news")), Some(hand_back(1, "done"))),
         (Step::HangUp, None),
@@ -253,41 +253,41 @@ fn a_wait_outlasts_the_daemon_and_keeps_the_agent_busy() {
         (Step::Result(outcome("news")), None),
         (Step::Result(outcome("timeout")), None),
     ];
-    assert!(scene.stop().unwrap().contains(">done</"));
-    assert!(scene.sent("session.register", "state").iter().all(|state| state == "busy"));
+    assert!(fixture.stop().unwrap().contains(">done</"));
+    assert!(fixture.sent("session.register", "state").iter().all(|state| state == "busy"));
 }
 
 #[test]
 fn a_wait_ends_silently_at_a_prompt_and_when_no_worker_is_left() {
     for (word, activity) in [("prompt", "busy"), ("no_workers", "idle")] {
-        let (mut scene, state) = start();
-        scene.options.wait_workers = Duration::from_secs(600);
+        let (mut fixture, state) = start();
+        fixture.options.wait_workers = Duration::from_secs(600);
         state.lock().unwrap().script = vec![(Step::Result(outcome(word)), None)];
-        assert_eq!(scene.stop(), None);
-        assert_eq!(scene.sent("session.register", "state").last().unwrap(), activity);
-        assert!(!crate::hook_state::read_unlocked(&scene.shown()).turn.is_running());
+        assert_eq!(fixture.stop(), None);
+        assert_eq!(fixture.sent("session.register", "state").last().unwrap(), activity);
+        assert!(!crate::hook_state::read_unlocked(&fixture.shown()).turn.is_running());
     }
 }
 
 #[test]
 fn asking_about_a_stop_changes_nothing() {
-    let (mut scene, state) = start();
-    assert_eq!(scene.text(HookEventKind::BeforeStop), None);
+    let (mut fixture, state) = start();
+    assert_eq!(fixture.text(HookEventKind::BeforeStop), None);
     state.lock().unwrap().entries = vec![steer(1)];
-    let before = crate::hook_state::read_unlocked(&scene.shown());
-    let acks = scene.calls("news.ack");
-    assert_eq!(scene.text(HookEventKind::BeforeStop).unwrap(), "");
+    let before = crate::hook_state::read_unlocked(&fixture.shown());
+    let acks = fixture.calls("news.ack");
+    assert_eq!(fixture.text(HookEventKind::BeforeStop).unwrap(), "");
     assert_eq!(
-        (crate::hook_state::read_unlocked(&scene.shown()), scene.calls("news.ack")),
+        (crate::hook_state::read_unlocked(&fixture.shown()), fixture.calls("news.ack")),
         (before, acks)
     );
 }
 
 #[test]
 fn prompts_are_posted_only_while_peek_is_on() {
-    let (mut scene, state) = start();
+    let (mut fixture, state) = start();
     state.lock().unwrap().peek = true;
-    scene.prompt();
-    scene.text(HookEventKind::Prompt(note::NUDGE.into()));
-    assert_eq!(scene.sent("session.turn", "text"), ["go on"]);
+    fixture.prompt();
+    fixture.text(HookEventKind::Prompt(note::NUDGE.into()));
+    assert_eq!(fixture.sent("session.turn", "text"), ["go on"]);
 }

@@ -134,11 +134,11 @@ mod tests {
         let file = home.path().join(file);
         std::fs::create_dir_all(file.parent().unwrap()).unwrap();
 
-        let [first, second] = ["A", "B"].map(|letter| {
-            std::fs::write(&file, content.replace('%', letter)).unwrap();
+        let [first, second] = ["A", "B"].map(|character| {
+            std::fs::write(&file, content.replace('%', character)).unwrap();
             let pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
             let mut variables: Variables =
-                pairs.map(|(name, value)| (name.into(), value.replace('%', letter))).collect();
+                pairs.map(|(name, value)| (name.into(), value.replace('%', character))).collect();
             variables.insert(HOME.into(), home.path().display().to_string());
 
             let reader = SettingsReader { is_agent_writable: &|_| false };

@@ -81,81 +81,81 @@ impl SessionFileFixture {
 
 #[test]
 fn server_and_its_hosts_hook_find_the_same_session_record() {
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let server = TestProcessGuard::new();
-    assert!(scene.session_files(&scene.host).is_empty());
-    let mut session_file = scene.take(&server, options(1, "mcp"));
+    assert!(fixture.session_files(&fixture.host).is_empty());
+    let mut session_file = fixture.take(&server, options(1, "mcp"));
     assert_eq!(session_file.key(), &key(1));
     // A server that re-executed itself is still the same process.
-    assert_eq!(scene.take(&server, options(2, "mcp")).key(), &key(1));
+    assert_eq!(fixture.take(&server, options(2, "mcp")).key(), &key(1));
     session_file.set_tier(SessionTier::Push);
-    let found = scene.session_files(&scene.host);
+    let found = fixture.session_files(&fixture.host);
     assert_eq!(found.len(), 1);
     assert_eq!((&found[0].record.key, found[0].record.tier), (&key(1), SessionTier::Push));
     assert!(
-        scene.session_files(&TestProcessGuard::new()).is_empty(),
+        fixture.session_files(&TestProcessGuard::new()).is_empty(),
         "another host in the same folder"
     );
 }
 
 #[test]
 fn the_agents_shell_is_known_through_the_programs_between() {
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let server = TestProcessGuard::new();
     let make = TestProcessGuard::new();
     let shell = TestProcessGuard::new();
-    scene.take(&server, options(1, "mcp"));
+    fixture.take(&server, options(1, "mcp"));
     let above = |ancestors: &[&TestProcessGuard]| {
         let named = |living: &&TestProcessGuard| (living.process(), "x".to_owned());
         let family = ProcessAncestry {
             me: shell.process(),
             ancestors: ancestors.iter().map(named).collect(),
         };
-        let found = of_ancestors_in(&scene.folder(), &scene.place(), &family, &[]);
+        let found = of_ancestors_in(&fixture.folder(), &fixture.place(), &family, &[]);
         found.iter().map(|record| record.key.clone()).collect::<Vec<_>>()
     };
-    assert_eq!(above(&[&make, &scene.host]), [key(1)]);
+    assert_eq!(above(&[&make, &fixture.host]), [key(1)]);
     assert_eq!(above(&[&make]), []);
     let second = TestProcessGuard::new();
-    scene.take(&second, options(2, "mcp"));
-    assert_eq!(above(&[&make, &scene.host]).len(), 2);
+    fixture.take(&second, options(2, "mcp"));
+    assert_eq!(above(&[&make, &fixture.host]).len(), 2);
     drop((server, second));
-    assert_eq!(above(&[&make, &scene.host]), []);
+    assert_eq!(above(&[&make, &fixture.host]), []);
 }
 
 #[test]
 fn concurrent_servers_get_own_records_and_a_successor_reuses_a_freed_one() {
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let first = TestProcessGuard::new();
     let second = TestProcessGuard::new();
-    assert_eq!(scene.take(&first, options(1, "mcp")).key(), &key(1));
-    assert_eq!(scene.take(&second, options(2, "mcp")).key(), &key(2));
-    assert_eq!(scene.session_files(&scene.host).len(), 2);
-    let shown = scene.session_files(&scene.host)[0].shown.clone();
+    assert_eq!(fixture.take(&first, options(1, "mcp")).key(), &key(1));
+    assert_eq!(fixture.take(&second, options(2, "mcp")).key(), &key(2));
+    assert_eq!(fixture.session_files(&fixture.host).len(), 2);
+    let shown = fixture.session_files(&fixture.host)[0].shown.clone();
     std::fs::write(&shown, "{}").unwrap();
     drop(first);
-    assert_eq!(scene.session_files(&scene.host).len(), 1);
+    assert_eq!(fixture.session_files(&fixture.host).len(), 1);
     let third = TestProcessGuard::new();
-    assert_eq!(scene.take(&third, options(3, "mcp")).key(), &key(1));
+    assert_eq!(fixture.take(&third, options(3, "mcp")).key(), &key(1));
     assert!(!shown.exists(), "what was shown to another conversation is not taken over");
     drop(third);
     // Under another name it is another session.
-    assert_eq!(scene.take(&TestProcessGuard::new(), options(4, "other")).key(), &key(4));
+    assert_eq!(fixture.take(&TestProcessGuard::new(), options(4, "other")).key(), &key(4));
 }
 
 #[test]
 fn server_in_another_folder_does_not_reuse_a_freed_records_key() {
-    let scene = SessionFileFixture::new();
-    scene.take(&TestProcessGuard::new(), options(1, "mcp"));
+    let fixture = SessionFileFixture::new();
+    fixture.take(&TestProcessGuard::new(), options(1, "mcp"));
     let elsewhere = SessionFileOptions { cwd: Some("/bank".into()), ..options(2, "mcp") };
-    assert_eq!(scene.take(&TestProcessGuard::new(), elsewhere).key(), &key(2));
+    assert_eq!(fixture.take(&TestProcessGuard::new(), elsewhere).key(), &key(2));
 }
 
 #[test]
 fn each_conversation_of_a_shared_server_has_a_record_its_shell_finds() {
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let server = TestProcessGuard::new();
-    let session_file = scene.take(&server, options(1, "mcp"));
+    let session_file = fixture.take(&server, options(1, "mcp"));
     let of = |conversation| session_file.claim_for_conversation(conversation).unwrap();
     let a = of("a");
     let b = of("b");
@@ -164,12 +164,13 @@ fn each_conversation_of_a_shared_server_has_a_record_its_shell_finds() {
     assert_ne!(b.key, a.key);
     assert_eq!((of("a"), of("b")), (a.clone(), b.clone()));
     assert_eq!(session_file.additional_sessions(), std::slice::from_ref(&b));
-    assert_eq!(scene.take(&server, options(2, "mcp")).key(), &key(1), "after replacing itself");
-    let family = SessionFileFixture::family(server.process(), scene.host.process());
-    let shell = |id: &str| of_ancestors_in(&scene.folder(), &scene.place(), &family, &[id.into()]);
+    assert_eq!(fixture.take(&server, options(2, "mcp")).key(), &key(1), "after replacing itself");
+    let family = SessionFileFixture::family(server.process(), fixture.host.process());
+    let shell =
+        |id: &str| of_ancestors_in(&fixture.folder(), &fixture.place(), &family, &[id.into()]);
     assert_eq!(shell("b"), [b]);
     assert_eq!(shell("unknown").len(), 2);
-    for found in scene.session_files(&scene.host) {
+    for found in fixture.session_files(&fixture.host) {
         conversations::release(&found);
     }
     assert_eq!(session_file.additional_sessions(), []);
@@ -179,18 +180,18 @@ fn each_conversation_of_a_shared_server_has_a_record_its_shell_finds() {
 /// A worker's keeper process and its session file.
 struct WorkerSessionFixture {
     keeper: TestProcessGuard,
-    _seat: worker::WorkerSessionFile,
+    _session_file: worker::WorkerSessionFile,
 }
 
 impl WorkerSessionFixture {
-    fn new(scene: &SessionFileFixture) -> Self {
+    fn new(fixture: &SessionFileFixture) -> Self {
         let keeper = TestProcessGuard::new();
-        let record = scene.take(&keeper, options(9, "tests")).record;
+        let record = fixture.take(&keeper, options(9, "tests")).record;
         let session_file = worker::WorkerSessionFile::create(
-            &scene.place(),
+            &fixture.place(),
             &SessionFileRecord { is_worker: true, ..record },
         );
-        Self { keeper, _seat: session_file.unwrap() }
+        Self { keeper, _session_file: session_file.unwrap() }
     }
 
     fn family(&self, me: &TestProcessGuard, between: &[&TestProcessGuard]) -> ProcessAncestry {
@@ -205,12 +206,12 @@ impl WorkerSessionFixture {
 #[test]
 #[cfg(unix)]
 fn the_first_harness_below_a_keeper_joins_the_worker_and_a_further_one_does_not() {
-    let scene = SessionFileFixture::new();
-    let worker = WorkerSessionFixture::new(&scene);
+    let fixture = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&fixture);
     let take = |server, between: &[&TestProcessGuard], n| {
         let family = worker.family(server, between);
         let session_file =
-            SessionFile::create_in(&scene.folder(), &scene.place(), &family, options(n, "mcp"));
+            SessionFile::create_in(&fixture.folder(), &fixture.place(), &family, options(n, "mcp"));
         let record = session_file.unwrap().record;
         (record.key, record.is_worker)
     };
@@ -243,31 +244,33 @@ fn end(living: &TestProcessGuard) {
 
 #[test]
 fn a_hook_below_a_keeper_is_the_workers_unless_a_further_harness_runs_it() {
-    let scene = SessionFileFixture::new();
-    let worker = WorkerSessionFixture::new(&scene);
+    let fixture = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&fixture);
     let [me, harness, nested, server] = [(); 4].map(|()| TestProcessGuard::new());
     let hook = |between: &[&TestProcessGuard]| {
         let family = worker.family(&me, between);
-        worker::find_hook_worker_in(&scene.folder(), &scene.place(), &family)
+        worker::find_hook_worker_in(&fixture.folder(), &fixture.place(), &family)
             .map(|session_file| session_file.shown)
     };
     let shown = hook(&[]);
     assert!(shown.is_some());
     assert_eq!(hook(&[&harness]), shown, "before its server has started");
     let family = worker.family(&server, &[&harness]);
-    SessionFile::create_in(&scene.folder(), &scene.place(), &family, options(1, "mcp")).unwrap();
+    SessionFile::create_in(&fixture.folder(), &fixture.place(), &family, options(1, "mcp"))
+        .unwrap();
     assert_eq!((hook(&[]), hook(&[&harness])), (shown.clone(), shown));
     assert_eq!((hook(&[&nested, &harness]), hook(&[&nested])), (None, None));
 }
 
 #[test]
 fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
-    let scene = SessionFileFixture::new();
-    let worker = WorkerSessionFixture::new(&scene);
+    let fixture = SessionFileFixture::new();
+    let worker = WorkerSessionFixture::new(&fixture);
     let server = TestProcessGuard::new();
     let family = worker.family(&server, &[]);
-    SessionFile::create_in(&scene.folder(), &scene.place(), &family, options(1, "mcp")).unwrap();
-    let above = of_ancestors_in(&scene.folder(), &scene.place(), &family, &[]);
+    SessionFile::create_in(&fixture.folder(), &fixture.place(), &family, options(1, "mcp"))
+        .unwrap();
+    let above = of_ancestors_in(&fixture.folder(), &fixture.place(), &family, &[]);
     assert_eq!(
         above.iter().map(|session_file| session_file.key.clone()).collect::<Vec<_>>(),
         [key(9)]
@@ -276,12 +279,12 @@ fn a_script_that_starts_a_server_below_its_keeper_is_one_agent() {
 
 #[test]
 fn session_records_of_an_exited_host_are_removed() {
-    let mut scene = SessionFileFixture::new();
+    let mut fixture = SessionFileFixture::new();
     let server = TestProcessGuard::new();
-    scene.take(&server, options(1, "mcp"));
-    scene.host = TestProcessGuard::new();
-    scene.take(&server, options(2, "mcp"));
-    let files = std::fs::read_dir(scene.folder()).unwrap();
+    fixture.take(&server, options(1, "mcp"));
+    fixture.host = TestProcessGuard::new();
+    fixture.take(&server, options(2, "mcp"));
+    let files = std::fs::read_dir(fixture.folder()).unwrap();
     let session_files = files
         .filter(|file| file.as_ref().unwrap().path().extension().is_some_and(|end| end == "seat"));
     assert_eq!(session_files.count(), 1);
@@ -291,35 +294,35 @@ fn session_records_of_an_exited_host_are_removed() {
 #[cfg(unix)]
 fn foreign_file_is_skipped_and_session_records_are_private() {
     use std::os::unix::fs::MetadataExt as _;
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let server = TestProcessGuard::new();
-    scene.take(&server, options(1, "mcp"));
-    let path = scene.session_files(&scene.host)[0].shown.with_extension("seat");
+    fixture.take(&server, options(1, "mcp"));
+    let path = fixture.session_files(&fixture.host)[0].shown.with_extension("seat");
     assert_eq!(std::fs::metadata(&path).unwrap().mode() & 0o777, 0o600);
     std::fs::write(&path, "not a record").unwrap();
-    assert_eq!(scene.take(&server, options(2, "mcp")).key(), &key(2));
+    assert_eq!(fixture.take(&server, options(2, "mcp")).key(), &key(2));
     assert_eq!(std::fs::read_to_string(&path).unwrap(), "not a record");
 }
 
 #[test]
 fn debug_shows_no_key() {
-    let scene = SessionFileFixture::new();
-    let session_file = scene.take(&TestProcessGuard::new(), options(1, "mcp"));
+    let fixture = SessionFileFixture::new();
+    let session_file = fixture.take(&TestProcessGuard::new(), options(1, "mcp"));
     assert!(!format!("{session_file:?}").contains(session_file.key().as_str()));
 }
 
 #[test]
 fn concurrent_servers_each_get_a_session_record() {
-    let scene = SessionFileFixture::new();
+    let fixture = SessionFileFixture::new();
     let servers: Vec<TestProcessGuard> = (0..8).map(|_| TestProcessGuard::new()).collect();
     std::thread::scope(|scope| {
         for (server, n) in servers.iter().zip(1..) {
-            let scene = &scene;
-            scope.spawn(move || scene.take(server, options(n, "mcp")));
+            let fixture = &fixture;
+            scope.spawn(move || fixture.take(server, options(n, "mcp")));
         }
     });
-    let mut keys: Vec<String> = scene
-        .session_files(&scene.host)
+    let mut keys: Vec<String> = fixture
+        .session_files(&fixture.host)
         .iter()
         .map(|session_file| session_file.record.key.as_str().into())
         .collect();

@@ -192,18 +192,18 @@ fn a_file_that_is_malformed_is_named_and_no_file_is_touched() {
             continue;
         };
         machine.write(last, "{ \"a\": \n");
-        let trouble = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
+        let error = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
         assert!(
-            matches!(&trouble, SetupError::Text(path, SettingsEditError::Malformed(..)) if path == last),
-            "{trouble:?}"
+            matches!(&error, SetupError::Text(path, SettingsEditError::Malformed(..)) if path == last),
+            "{error:?}"
         );
         assert_eq!(fs::read_to_string(last).unwrap(), "{ \"a\": \n");
         for other in targets.iter().filter(|path| *path != last) {
             assert!(!other.exists());
         }
         fs::write(last, b"\xff\xfe").unwrap();
-        let trouble = machine.plan(harness, &SetupScope::User, None).unwrap_err();
-        assert_eq!(trouble, SetupError::File(last.clone(), SettingsFileError::NotText));
+        let error = machine.plan(harness, &SetupScope::User, None).unwrap_err();
+        assert_eq!(error, SetupError::File(last.clone(), SettingsFileError::NotText));
     }
 }
 
@@ -212,8 +212,8 @@ fn servers_at_the_top_level_of_a_file_are_not_hidden() {
     for harness in [Harness::Copilot, Harness::ClaudeCode, Harness::Cursor] {
         let machine = SetupPlanFixture::new();
         machine.write(&machine.targets(harness)[0], r#"{"other": {"command": "true"}}"#);
-        let trouble = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
-        assert!(matches!(trouble, SetupError::Text(_, SettingsEditError::Bare(_))), "{trouble:?}");
+        let error = machine.plan(harness, &SetupScope::User, Some(&want(harness))).unwrap_err();
+        assert!(matches!(error, SetupError::Text(_, SettingsEditError::Bare(_))), "{error:?}");
     }
 }
 
@@ -375,8 +375,8 @@ fn a_file_with_our_name_that_setup_did_not_write_is_left_alone() {
     let machine = SetupPlanFixture::new();
     let path = machine.places.user.join(".codex/rules/messaging.rules");
     machine.write(&path, "# mine\n");
-    let trouble = machine.plan(Harness::Codex, &SetupScope::User, Some(&want_all(Harness::Codex)));
-    assert_eq!(trouble.unwrap_err(), SetupError::Text(path.clone(), SettingsEditError::Foreign));
+    let error = machine.plan(Harness::Codex, &SetupScope::User, Some(&want_all(Harness::Codex)));
+    assert_eq!(error.unwrap_err(), SetupError::Text(path.clone(), SettingsEditError::Foreign));
     machine.set_up(Harness::Codex, &want(Harness::Codex));
     machine.plan(Harness::Codex, &SetupScope::User, None).unwrap().apply().unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), "# mine\n");
@@ -413,8 +413,8 @@ fn foreign_server_with_the_same_name_is_left_alone() {
     let path = machine.places.user.join(".cursor/mcp.json");
     let theirs = "{\"mcpServers\": {\"messaging\": {\"command\": \"slack-mcp\"}}}";
     machine.write(&path, theirs);
-    let trouble = machine.plan(Harness::Cursor, &SetupScope::User, Some(&want(Harness::Cursor)));
-    assert!(matches!(trouble, Err(SetupError::Text(_, SettingsEditError::Taken(_)))));
+    let error = machine.plan(Harness::Cursor, &SetupScope::User, Some(&want(Harness::Cursor)));
+    assert!(matches!(error, Err(SetupError::Text(_, SettingsEditError::Taken(_)))));
     assert!(machine.plan(Harness::Cursor, &SetupScope::User, None).unwrap().has_no_changes());
     assert_eq!(fs::read_to_string(&path).unwrap(), theirs);
 }
@@ -488,8 +488,8 @@ fn a_link_that_leads_nowhere_and_a_read_only_file_are_left_alone() {
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     symlink(machine.folder.path().join("gone.json"), &path).unwrap();
     let wanted = want(Harness::Cursor);
-    let trouble = machine.plan(Harness::Cursor, &SetupScope::User, Some(&wanted)).unwrap_err();
-    assert_eq!(trouble, SetupError::File(path.clone(), SettingsFileError::Dangling));
+    let error = machine.plan(Harness::Cursor, &SetupScope::User, Some(&wanted)).unwrap_err();
+    assert_eq!(error, SetupError::File(path.clone(), SettingsFileError::Dangling));
     fs::remove_file(&path).unwrap();
     machine.write(&path, "{}");
     fs::set_permissions(&path, fs::Permissions::from_mode(0o444)).unwrap();

@@ -51,8 +51,8 @@ fn admitted(examples: &[String], run: impl FnOnce(&str) -> CommandOutput) -> Vec
 
 #[test]
 fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &bob, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
     let examples =
@@ -61,7 +61,7 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
     let agents = [anybodys.clone(), examples("| You, and an agent")].concat();
     let all = [agents.clone(), examples("| You and your scripts"), examples("| You; ")].concat();
     assert!(anybodys.len() > 5 && all.len() > agents.len() + 80);
-    let link = house.path().join("link");
+    let link = fixture.path().join("link");
     std::os::unix::fs::symlink(bob.home(), &link).unwrap();
     let in_home = |home: &std::path::Path, script: &str| {
         format!("MESSAGING_HOME={}\n{script}", home.display())
@@ -87,8 +87,8 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
 
 #[test]
 fn a_background_job_is_the_agent() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.begin_conversation();
     let mut reader = alice.agent("reader");
@@ -115,8 +115,8 @@ fn a_background_job_is_the_agent() {
 
 #[test]
 fn job_the_person_starts_in_an_editors_terminal_is_not_an_agent() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let (mut harness, _agent) = MockHarness::start(&house, &alice, "worker");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let (mut harness, _agent) = MockHarness::start(&fixture, &alice, "worker");
     // The job has left its parents as tmux's server does, and has what the editor's extension sets.
     harness.order("export CLAUDECODE=1");
     let list = r#"awk 'BEGIN { exit system("exec messaging request list") }'"#;
@@ -127,9 +127,9 @@ fn job_the_person_starts_in_an_editors_terminal_is_not_an_agent() {
 
 #[test]
 fn an_agents_shell_has_the_limits_of_its_tools() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["channel", "create", "plans", "--yes"]);
-    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &bob, "worker");
     agent.call("contacts", json!({}));
     alice.ok(&["send", "bob", "a private line"]);
     wait("the line", || bob.ok(&["chat", "alice"]).contains("a private line").then_some(()));
@@ -143,7 +143,7 @@ fn an_agents_shell_has_the_limits_of_its_tools() {
     assert!(absent.stderr.contains("as me/NAME or PERSON/NAME"), "{absent:?}");
     assert_eq!(harness.shell("messaging contact list").status, 0);
 
-    let file = house.path().join("conftest.py");
+    let file = fixture.path().join("conftest.py");
     fs::write(&file, "raise").unwrap();
     alice.knows("bob/worker@desk");
     alice.ok(&[
@@ -176,7 +176,7 @@ fn hold(alice: &E2eDevice, bob: &E2eDevice, parts: Value) -> String {
 
 #[test]
 fn the_person_is_shown_all_that_the_agent_would_get() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let mut worker = bob.agent("worker");
     let note = json!({messaging_core::file::EXTENSION: {"note": true}});
     let id = hold(
@@ -201,8 +201,8 @@ fn the_person_is_shown_all_that_the_agent_would_get() {
 
 #[test]
 fn an_agent_approves_nothing_through_scp_after_its_server_has_ended() {
-    let (house, alice, bob) = E2eFixture::strangers();
-    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::strangers();
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &bob, "worker");
     agent.call("contacts", json!({}));
     let id = hold(&alice, &bob, json!([{"text": "may I?"}]));
     let server = crate::scp::client::ScpTestServer::start(&bob, "scp/1");

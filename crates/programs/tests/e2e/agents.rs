@@ -32,12 +32,12 @@ impl Drop for TestMcpAgent {
 }
 
 impl TestMcpAgent {
-    pub(crate) fn start(house: &E2eFixture, machine: &E2eDevice, name: &str) -> Self {
-        Self::start_with(house, machine, name, &[])
+    pub(crate) fn start(fixture: &E2eFixture, machine: &E2eDevice, name: &str) -> Self {
+        Self::start_with(fixture, machine, name, &[])
     }
 
-    fn start_with(house: &E2eFixture, machine: &E2eDevice, name: &str, flags: &[&str]) -> Self {
-        let mut command = Command::new(program(house.path(), "messaging-mcp"));
+    fn start_with(fixture: &E2eFixture, machine: &E2eDevice, name: &str, flags: &[&str]) -> Self {
+        let mut command = Command::new(program(fixture.path(), "messaging-mcp"));
         command.args(["--name", name, "--home"]).arg(machine.home()).args(flags);
         Self::run(command)
     }
@@ -132,9 +132,9 @@ pub(crate) fn program(folder: &Path, name: &str) -> std::path::PathBuf {
 
 #[test]
 fn two_agents_finish_a_task_through_their_tools_alone() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let mut planner = TestMcpAgent::start(&fixture, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     planner.knows("bob/worker@desk");
     let sent = planner.call(
         "send",
@@ -179,9 +179,9 @@ fn two_agents_finish_a_task_through_their_tools_alone() {
 
 #[test]
 fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let mut planner = TestMcpAgent::start(&fixture, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     planner.knows("bob/worker@desk");
     let long = "line\n".repeat(12_000);
     let sent = planner.call("send", json!({"to": "bob/worker", "text": long}));
@@ -206,10 +206,10 @@ fn an_answer_goes_back_by_its_reference_and_the_receipt_tells_the_truth() {
 
 #[test]
 fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_found() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let mut first = TestMcpAgent::start(&house, &alice, "mcp");
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let mut first = TestMcpAgent::start(&fixture, &alice, "mcp");
     assert_eq!(first.call("contacts", json!({}))["me"]["address"], "alice/mcp@laptop");
-    let mut second = TestMcpAgent::start(&house, &alice, "mcp");
+    let mut second = TestMcpAgent::start(&fixture, &alice, "mcp");
     assert_eq!(second.call("contacts", json!({}))["me"]["address"], "alice/mcp-2@laptop");
     alice.stop();
     let refused = first.ask("tools/call", json!({"name": "messaging_inbox", "arguments": {}}));
@@ -223,10 +223,10 @@ fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_foun
 #[cfg(target_os = "linux")]
 #[test]
 fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
-    let (house, alice, bob) = E2eFixture::strangers();
-    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
+    let (fixture, alice, bob) = E2eFixture::strangers();
+    let mut planner = TestMcpAgent::start(&fixture, &alice, "planner");
     // Bob answers in his own terminal, whose processes are not descendants of the harness.
-    let (_harness, mut worker) = crate::shells::MockHarness::start(&house, &bob, "worker");
+    let (_harness, mut worker) = crate::shells::MockHarness::start(&fixture, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let sent = planner.call("send", ask);
@@ -254,14 +254,14 @@ fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
 
 #[test]
 fn two_agents_talk_in_a_channel_that_their_persons_opened_to_them() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "ops", "bob"]);
     wait("the channel", || (bob.run(&["channel", "show", "ops"]).status == 0).then_some(()));
 
     let opened = &["--channel", "ops"];
-    let mut planner = TestMcpAgent::start_with(&house, &alice, "planner", opened);
-    let mut worker = TestMcpAgent::start_with(&house, &bob, "worker", opened);
-    let mut outsider = TestMcpAgent::start(&house, &bob, "outsider");
+    let mut planner = TestMcpAgent::start_with(&fixture, &alice, "planner", opened);
+    let mut worker = TestMcpAgent::start_with(&fixture, &bob, "worker", opened);
+    let mut outsider = TestMcpAgent::start(&fixture, &bob, "outsider");
 
     planner.call("send", json!({"to": "#ops", "text": "Who counts the files?"}));
     let lines = |agent: &mut TestMcpAgent, count: usize| {

@@ -9,7 +9,7 @@ use crate::ui::play;
 
 #[test]
 fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task_ended() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     assert_eq!(alice.fails(&["task", "wait"]), failure(6, "not_found"));
 
@@ -46,7 +46,7 @@ fn task_wait_returns_at_a_question_waits_after_its_answer_and_tells_how_the_task
 
 #[test]
 fn reply_answers_the_newest_message_that_was_read() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     let mut api = alice.agent("api");
     let read = web.send("alice/cli", "Which port?");
@@ -60,7 +60,7 @@ fn reply_answers_the_newest_message_that_was_read() {
 
 #[test]
 fn reply_asks_in_a_terminal_if_a_chat_was_shown_after_its_message() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let terminal = |args: &[&str]| PtyProcess::start(command(alice.home(), args), 200, 50).unwrap();
     let reply = |text, steps: &[(&str, &str)]| play(&mut terminal(&["reply", text]), steps);
     let mut web = alice.agent("web");
@@ -97,7 +97,7 @@ fn reply_asks_in_a_terminal_if_a_chat_was_shown_after_its_message() {
 
 #[test]
 fn an_own_agent_is_named_with_or_without_me_and_empty_input_is_refused() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut web = alice.agent("web");
     for name in ["web", "me/web"] {
         assert_eq!(alice.run(&["ask", name, "Which port?", "--timeout", "1"]).status, 8);
@@ -116,7 +116,7 @@ fn an_own_agent_is_named_with_or_without_me_and_empty_input_is_refused() {
 
 #[test]
 fn an_ended_agent_is_listed_only_while_something_waits_for_it() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     for name in ["quiet", "busy"] {
         let mut agent = alice.agent(name);
         if name == "busy" {

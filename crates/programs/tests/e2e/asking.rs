@@ -15,7 +15,7 @@ fn document(ran: &CommandOutput) -> Value {
 
 #[test]
 fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     let ask = ["ask", "bob/worker", "Which port?", "--key", "port"];
     let short = alice.run(&[&ask[..], &["--wait", "0s", "--json"]].concat());
@@ -40,7 +40,7 @@ fn a_question_is_answered_and_one_that_waits_goes_on_without_being_asked_twice()
 
 #[test]
 fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     alice.ok(&["inbox"]);
     bob.knows("alice/cli@laptop");
@@ -66,7 +66,7 @@ fn an_item_is_named_by_the_end_of_its_id_or_as_the_last_once_it_was_read() {
 
 #[test]
 fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_left() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let mut worker = bob.agent_known_to(&alice, "bob/worker@desk");
     let task = ["ask", "bob/worker", "Count the files.", "--task", "--key", "count", "--json"];
     let held = wait("the receipt", || {
@@ -90,7 +90,7 @@ fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_
 
 #[test]
 fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let mut shop = bob.agent_known_to(&alice, "bob/shop@desk");
     let ask = |text| {
         PtyProcess::start(command(alice.home(), &["ask", "bob/shop", text]), 200, 24).unwrap()
@@ -134,7 +134,7 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
 
 #[test]
 fn a_command_in_a_terminal_waits_for_an_agent_that_is_starting() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     for (words, device, name) in [
         (&["ask", "bob/shop"][..], &bob, "shop"),
         (&["send", "bob/billing"], &bob, "billing"),
@@ -153,7 +153,7 @@ fn a_command_in_a_terminal_waits_for_an_agent_that_is_starting() {
 
 #[test]
 fn a_missing_agent_ends_with_a_suggestion_or_with_the_known_agents() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let _shop = bob.agent_known_to(&alice, "bob/shop@desk");
     for (to, advice) in [
         ("bob/shp", "id you mean \"bob/shop\"?"),
@@ -169,7 +169,7 @@ fn a_missing_agent_ends_with_a_suggestion_or_with_the_known_agents() {
 
 #[test]
 fn an_agent_that_was_never_listed_is_not_reported_as_gone() {
-    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
     let ask = |wait| {
         let words = ["ask", "bob/shop@desk", "Why?", "--key", "why", "--json", "--wait", wait];
@@ -184,7 +184,7 @@ fn an_agent_that_was_never_listed_is_not_reported_as_gone() {
 
 #[test]
 fn advice_about_an_agent_is_given_only_if_it_does_not_answer_promptly() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut shop = alice.agent("shop");
 
     let answered = thread::scope(|scope| {
@@ -205,7 +205,7 @@ fn advice_about_an_agent_is_given_only_if_it_does_not_answer_promptly() {
 
 #[test]
 fn a_shortened_list_of_known_agents_says_how_many_it_omits() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let _agents = ["api", "billing", "docs", "search", "shop", "web"].map(|name| alice.agent(name));
 
     let ran = alice.run(&["ask", "me/nobody", "Why?"]);

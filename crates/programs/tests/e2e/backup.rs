@@ -15,8 +15,8 @@ fn mode(path: &Path) -> u32 {
 }
 
 /// Restores a backup as a person would, by copying its files into a private folder.
-fn restored_home(house: &E2eFixture, name: &str, copy: &Path) -> PathBuf {
-    let home = house.path().join(name);
+fn restored_home(fixture: &E2eFixture, name: &str, copy: &Path) -> PathBuf {
+    let home = fixture.path().join(name);
     fs::DirBuilder::new().mode(0o700).create(&home).unwrap();
     for file in ["messaging.db", "config.json"] {
         fs::copy(copy.join(file), home.join(file)).unwrap();
@@ -31,13 +31,13 @@ fn alarm(machine: &E2eDevice) -> Value {
 
 #[test]
 fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut desk = bob.agent_known_to(&alice, "bob/desk@desk");
     api.send("bob/desk", "before the copy");
     desk.holds(1);
 
-    let to = house.path().join("monday");
+    let to = fixture.path().join("monday");
     let taken = alice.json(&["snapshot", "--to", to.to_str().unwrap()]);
     let names: Vec<&str> =
         taken["files"].as_array().unwrap().iter().map(|f| f["name"].as_str().unwrap()).collect();
@@ -76,7 +76,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let held = alice.call("daemon.snapshot", json!({}));
     let folder = PathBuf::from(held["folder"].as_str().unwrap());
     assert_eq!((mode(&folder), mode(&folder.join("messaging.db"))), (0o700, 0o600));
-    let second = house.path().join("tuesday");
+    let second = fixture.path().join("tuesday");
     let args = ["snapshot", "--to", second.to_str().unwrap()];
     assert_eq!(alice.fails(&args), failure(1, "invalid_state"));
     assert_eq!(alice.ok(&["snapshot", "--release"]), "released the snapshot\n");
@@ -95,17 +95,17 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
 
 #[test]
 fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut desk = bob.agent_known_to(&alice, "bob/desk@desk");
     let mut api = alice.agent("api");
     let id = api.send("bob/desk", "before the copy");
     desk.holds(1);
-    let copy = house.path().join("copy");
+    let copy = fixture.path().join("copy");
     alice.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
     let keys = fs::read(alice.home().join("identity.json")).unwrap();
     alice.stop();
 
-    let home = restored_home(&house, "restored", &copy);
+    let home = restored_home(&fixture, "restored", &copy);
     let mut back = E2eDevice::at(&home);
     assert_eq!(alarm(&back), "keys_missing");
     let refused = back.run(&["send", "bob/desk", "x"]);
@@ -113,7 +113,7 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
     assert!(refused.status == 4 && said.contains("no_identity: "), "{said}");
     // Creating or joining a team does not fix this.
     assert!(said.contains("Next: restore identity.json from a backup"), "{said}");
-    let url = house.relay.url();
+    let url = fixture.relay.url();
     let found = ["team", "create", "--relay", &url, "--name", "other", "--person", "alice"];
     assert_eq!(
         back.fails(&[&found[..], &["--label", "laptop"]].concat()),
@@ -138,8 +138,8 @@ fn a_home_from_a_copy_misses_its_keys_until_they_are_put_back() {
 
 #[test]
 fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_are_put_back() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    let copy = house.path().join("copy");
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    let copy = fixture.path().join("copy");
     alice.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
     let old = fs::read(alice.home().join("identity.json")).unwrap();
     alice.connected();
@@ -147,7 +147,7 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
     let new = fs::read(alice.home().join("identity.json")).unwrap();
     alice.stop();
 
-    let home = restored_home(&house, "restored", &copy);
+    let home = restored_home(&fixture, "restored", &copy);
     fs::write(home.join("identity.json"), &old).unwrap();
     fs::set_permissions(home.join("identity.json"), fs::Permissions::from_mode(0o600)).unwrap();
     let mut back = E2eDevice::at(&home);
@@ -177,13 +177,13 @@ fn a_home_from_before_a_rotation_says_so_and_publishes_nothing_until_its_keys_ar
 
 #[test]
 fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
-    let house = E2eFixture::new();
-    let mut desk = house.founder("alice", "desk");
-    let _tablet = house.stranger(&desk, "alice", "tablet");
+    let fixture = E2eFixture::new();
+    let mut desk = fixture.founder("alice", "desk");
+    let _tablet = fixture.stranger(&desk, "alice", "tablet");
     wait("the tablet", || desk.ok(&["device", "list"]).contains("tablet").then_some(()));
     let add = ["device", "approver", "add", "tablet", "--yes"];
     desk.ok(&add);
-    let copy = house.path().join("copy");
+    let copy = fixture.path().join("copy");
     desk.ok(&["snapshot", "--to", copy.to_str().unwrap()]);
     let approvers = |desk: &E2eDevice| desk.call("approver.list", json!({}))["approvers"].take();
     assert_ne!(approvers(&desk), json!([]), "the snapshot changes only its copy");
@@ -201,11 +201,11 @@ fn a_restored_snapshot_brings_back_no_approver_and_status_says_so() {
 
 #[test]
 fn a_backup_has_the_keys_exactly_if_it_says_so() {
-    let (house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let keys = alice.home().join("identity.json");
-    let backup = house.path().join("monday");
+    let backup = fixture.path().join("monday");
     let with_keys = ["snapshot", "--with-keys", "--to", backup.to_str().unwrap()];
-    let moved = house.path().join("keys");
+    let moved = fixture.path().join("keys");
     fs::rename(&keys, &moved).unwrap();
     assert_eq!(alice.fails(&with_keys), failure(1, "invalid_state"));
     symlink(&moved, &keys).unwrap();

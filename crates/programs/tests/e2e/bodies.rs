@@ -54,7 +54,7 @@ fn arrives(
 
 #[test]
 fn a_text_arrives_byte_for_byte_from_every_source() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["inbox"]);
     let plain = nasty();
     let binary = with_nul();
@@ -78,11 +78,11 @@ fn a_text_arrives_byte_for_byte_from_every_source() {
 
 #[test]
 fn a_file_arrives_byte_for_byte_under_its_name() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["inbox"]);
     let every_byte: Vec<u8> = (0..=255).cycle().take(70_000).collect();
     let path = |name: &str, bytes: &[u8]| {
-        let path = house.path().join(name);
+        let path = fixture.path().join(name);
         fs::write(&path, bytes).unwrap();
         path.to_str().unwrap().to_owned()
     };
@@ -101,11 +101,11 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
 
 #[test]
 fn non_utf8_text_or_a_missing_file_is_refused_before_sending() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let refused = alice.fed(b"\xff\xfe", &["send", "bob/api@desk"]);
     assert_eq!(refused.failure(), crate::harness::failure(2, "invalid_request"));
-    let absent = house.path().join("absent");
+    let absent = fixture.path().join("absent");
     let refused = alice.fails(&["send", "bob/api@desk", "x", "--file", absent.to_str().unwrap()]);
     assert_eq!(refused, crate::harness::failure(2, "invalid_request"));
     alice.ok(&["send", "bob/api@desk", "after"]);

@@ -61,7 +61,7 @@ fn members(machine: &E2eDevice, name: &str) -> Vec<String> {
 
 #[test]
 fn two_persons_write_to_each_other_directly() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let sent = alice.json(&["send", "bob", "Is the build green?"]);
     let line = arrives(&bob, "alice", "Is the build green?");
     assert_eq!((&line["id"], &line["direction"]), (&sent["id"], &json!("in")));
@@ -96,8 +96,8 @@ fn two_persons_write_to_each_other_directly() {
 
 #[test]
 fn chat_message_to_oneself_reaches_all_own_devices() {
-    let (house, alice, desk) = E2eFixture::alice_and_bob();
-    let phone = house.guest(&alice, "bob", "phone");
+    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
+    let phone = fixture.guest(&alice, "bob", "phone");
     desk.ok(&["send", "me", "milk"]);
     let line = arrives(&phone, "me", "milk");
     assert_eq!((&line["direction"], line.get("state")), (&json!("out"), None));
@@ -114,7 +114,7 @@ fn chat_message_to_oneself_reaches_all_own_devices() {
 
 #[test]
 fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
-    let (_house, mut alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
     let said: Vec<String> = (0..10).map(|n| format!("line {n}")).collect();
     for (n, text) in said.iter().enumerate() {
@@ -137,8 +137,8 @@ fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
 
 #[test]
 fn channel_is_created_filled_changed_and_left() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let carol = house.guest(&alice, "carol", "pc");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.guest(&alice, "carol", "pc");
     alice.roster("carol", |list| list["members"].as_array().unwrap().len() == 3);
     assert_eq!(alice.ok(&["channel", "create", "ops", "bob"]), "created #ops\n");
     wait("the channel", || (bob.run(&["channel", "show", "ops"]).status == 0).then_some(()));
@@ -175,7 +175,7 @@ fn channel_is_created_filled_changed_and_left() {
 
 #[test]
 fn chat_search_matches_content_and_treats_the_query_literally() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
 
     let said = [
         "well-known \"quotes\" and 100% of NEAR(x, y)",
@@ -220,17 +220,17 @@ fn chat_search_matches_content_and_treats_the_query_literally() {
 
 #[test]
 fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
-    let (_house, mut alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, mut bob) = E2eFixture::alice_and_bob();
     alice.ok(&["send", "bob", "before"]);
     let following = StreamingCliProcess::of(&alice, &["chat", "bob", "--follow"]);
-    let says = |text: &'static str| move |told: &Value| told["line"]["text"] == text;
-    following.until("the first line", says("before"));
+    let has_text = |text: &'static str| move |told: &Value| told["line"]["text"] == text;
+    following.until("the first line", has_text("before"));
     bob.ok(&["send", "alice", "live"]);
-    following.until("a live line", says("live"));
+    following.until("a live line", has_text("live"));
     // Bob is down until the message is shown, because one that is already delivered gets no state change.
     bob.kill();
     alice.ok(&["send", "bob", "mine"]);
-    following.until("the sent line", says("mine"));
+    following.until("the sent line", has_text("mine"));
     bob.start();
     let told = following
         .until("a mark", |told| told["change"] == "state" && told["line"]["text"] == "mine");
@@ -250,12 +250,12 @@ fn a_conversation_is_followed_through_a_restart_of_the_daemon() {
         back && line
     });
     bob.ok(&["send", "alice", "after"]);
-    following.until("a line after it", says("after"));
+    following.until("a line after it", has_text("after"));
 }
 
 #[test]
 fn grant_levels_decide_chat_delivery_and_notification() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut web = alice.agent("web");
     let rows: &[(&[&str], &str, bool, &str)] = &[
         (&["grant", "clear", "alice"], "delivered", true, "delivered"),
@@ -285,7 +285,7 @@ fn grant_levels_decide_chat_delivery_and_notification() {
 
 #[test]
 fn a_channels_grant_is_for_its_members() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     bob.agent("api");
     alice.knows("bob/api@desk");
     let mut web = alice.agent("web");

@@ -12,9 +12,9 @@ use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture, command, failure, w
 /// Returns Alice's and Bob's devices, with no grants set, and Bob's agent, which Alice's device
 /// knows.
 fn strangers() -> (E2eFixture, E2eDevice, E2eDevice, E2eAgentSession) {
-    let (house, alice, bob) = E2eFixture::strangers();
+    let (fixture, alice, bob) = E2eFixture::strangers();
     let api = bob.agent_known_to(&alice, "bob/api@desk");
-    (house, alice, bob, api)
+    (fixture, alice, bob, api)
 }
 
 /// Returns the requests that are waiting for approval.
@@ -53,7 +53,7 @@ fn class(agent: &mut E2eAgentSession) -> String {
 
 #[test]
 fn a_first_message_waits_until_it_is_allowed_once() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     let first = web.send("bob/api@desk", "Is the build green?");
     assert_eq!(web.reaches(&first, "held"), ["accepted", "relayed", "held"]);
@@ -79,8 +79,8 @@ fn a_first_message_waits_until_it_is_allowed_once() {
 
 #[test]
 fn request_list_keeps_delivered_mail_apart_except_in_a_terminal() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let carol = house.stranger(&alice, "carol", "desk");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.stranger(&alice, "carol", "desk");
     let _api = bob.registered(json!({"name": "api", "agent": "claude-code", "hooks": true}));
     alice.knows("bob/api@desk");
     carol.knows("bob/api@desk");
@@ -105,7 +105,7 @@ fn request_list_keeps_delivered_mail_apart_except_in_a_terminal() {
 
 #[test]
 fn always_lets_the_sender_ask_from_now_on() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     for text in ["one", "two"] {
         let id = web.send("bob/api@desk", text);
@@ -126,7 +126,7 @@ fn always_lets_the_sender_ask_from_now_on() {
 
 #[test]
 fn decline_is_reported_to_the_sender_and_a_blocked_person_reaches_no_agent() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     let ask = |web: &mut E2eAgentSession, text: &str| {
         let id = web.send("bob/api@desk", text);
@@ -159,7 +159,7 @@ fn decline_is_reported_to_the_sender_and_a_blocked_person_reaches_no_agent() {
 
 #[test]
 fn a_held_task_runs_once_it_is_allowed() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let task = alice.json(&["task", "send", "bob/api@desk", "find it"])["taskId"].clone();
     let task = task.as_str().unwrap();
     let ids = requests(&bob, 1);
@@ -185,7 +185,7 @@ fn a_held_task_runs_once_it_is_allowed() {
 
 #[test]
 fn grant_levels_decide_request_delivery_and_consent_class() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     let rows: &[(&[&str], &str, Option<&str>)] = &[
         (&["grant", "clear", "alice"], "held", None),
@@ -214,7 +214,7 @@ fn grant_levels_decide_request_delivery_and_consent_class() {
 
 #[test]
 fn replies_and_mail_between_own_agents_need_no_approval() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent_known_to(&bob, "alice/web@laptop");
     let asked = web.send("bob/api@desk", "a question");
     assert_eq!(fate(&mut web, &asked), "held");
@@ -246,7 +246,7 @@ fn replies_and_mail_between_own_agents_need_no_approval() {
 
 #[test]
 fn of_many_concurrent_answers_only_a_denial_can_follow_the_first() {
-    let (_house, alice, bob, mut api) = strangers();
+    let (_fixture, alice, bob, mut api) = strangers();
     let mut web = alice.agent("web");
     let id = web.send("bob/api@desk", "once");
     requests(&bob, 1);
@@ -282,8 +282,8 @@ fn of_many_concurrent_answers_only_a_denial_can_follow_the_first() {
 
 #[test]
 fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
-    let (house, alice, desk, mut at_desk) = strangers();
-    let phone = house.stranger(&alice, "bob", "phone");
+    let (fixture, alice, desk, mut at_desk) = strangers();
+    let phone = fixture.stranger(&alice, "bob", "phone");
     let mut at_phone = phone.agent_known_to(&alice, "bob/api@phone");
     let mut web = alice.agent("web");
 
@@ -321,9 +321,9 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
 
 #[test]
 fn removed_devices_permissions_lapse_and_its_blocks_stay() {
-    let (house, alice, desk, _api) = strangers();
-    let carol = house.stranger(&alice, "carol", "pc");
-    let phone = house.stranger(&alice, "bob", "phone");
+    let (fixture, alice, desk, _api) = strangers();
+    let carol = fixture.stranger(&alice, "carol", "pc");
+    let phone = fixture.stranger(&alice, "bob", "phone");
     let mut web = alice.agent("web");
     let mut tool = carol.agent("tool");
     carol.knows("bob/api@desk");
@@ -352,7 +352,7 @@ fn removed_devices_permissions_lapse_and_its_blocks_stay() {
 
 #[test]
 fn pending_request_survives_a_daemon_crash() {
-    let (_house, alice, mut bob, _) = strangers();
+    let (_fixture, alice, mut bob, _) = strangers();
     let mut web = alice.agent("web");
     let id = web.send("bob/api@desk", "remember me");
     requests(&bob, 1);
@@ -368,7 +368,7 @@ fn pending_request_survives_a_daemon_crash() {
 
 #[test]
 fn team_refuses_contact_requests_and_grants_for_invalid_subjects() {
-    let (_house, alice, _bob, _) = strangers();
+    let (_fixture, alice, _bob, _) = strangers();
     let request = ["contact", "request", "carol@example.com", "Hello.", "--yes"];
     assert_eq!(alice.fails(&request), failure(1, "invalid_request"));
     let own = ["grant", "set", "me", "--ask", "open", "--yes"];
@@ -382,7 +382,7 @@ fn team_refuses_contact_requests_and_grants_for_invalid_subjects() {
 #[cfg(debug_assertions)]
 fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
     const DAYS_MS: u64 = 8 * 86_400_000;
-    let (_house, alice, mut bob, _api) = strangers();
+    let (_fixture, alice, mut bob, _api) = strangers();
     let sent = alice.json(&["task", "send", "bob/api@desk", "Build it."]);
     let id = sent["envelopeId"].as_str().unwrap();
     let task = sent["taskId"].as_str().unwrap();
@@ -407,7 +407,7 @@ fn a_held_task_that_nobody_answers_ends_at_its_expiry() {
 
 #[test]
 fn contact_card_shows_the_permissions_a_person_granted() {
-    let (_house, alice, bob, _api) = strangers();
+    let (_fixture, alice, bob, _api) = strangers();
     let reach = |of: &str| alice.json(&["people", "show", of])["reach"].clone();
     assert_eq!(
         (&reach("bob")["source"], &reach("bob")["can"]["ask"]),

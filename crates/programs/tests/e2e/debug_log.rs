@@ -35,7 +35,7 @@ fn assert_hook_logs(device: &E2eDevice, input: &str, expected: &str) {
 
 #[test]
 fn silent_hook_logs_its_cause_only_when_asked() {
-    let (house, mut alice) = E2eFixture::alice_alone();
+    let (fixture, mut alice) = E2eFixture::alice_alone();
     alice.fed(b"{", &["hook", "claude-code"]);
     assert!(!alice.home().join("logs/debug.log").exists());
 
@@ -50,7 +50,7 @@ fn silent_hook_logs_its_cause_only_when_asked() {
         assert_hook_logs(&alice, input, cause);
     }
 
-    let mut agent = TestMcpAgent::start(&house, &alice, "api");
+    let mut agent = TestMcpAgent::start(&fixture, &alice, "api");
     agent.call("contacts", serde_json::json!({}));
     assert_hook_logs(&alice, PROMPT, "session.register");
     alice.stop();
@@ -62,7 +62,7 @@ fn unusable_file_is_named_with_its_cause() {
     for (obstacle, cause) in
         [("mkdir $file", "not a private file"), ("ln -s $PWD/$file $file", "a link")]
     {
-        let (house, alice) = E2eFixture::alice_alone();
+        let (fixture, alice) = E2eFixture::alice_alone();
         let obstruct = |files: &str| {
             let script = format!("for file in {files}; do rm $file; {obstacle}; done");
             let mut shell = Command::new("sh");
@@ -76,7 +76,7 @@ fn unusable_file_is_named_with_its_cause() {
         assert!(alice.run(&["log", "w"]).stderr.contains(cause));
         assert!(alice.run(&["doctor"]).stdout.contains("messagingd.log: "));
 
-        let mut agent = TestMcpAgent::start(&house, &alice, "api");
+        let mut agent = TestMcpAgent::start(&fixture, &alice, "api");
         agent.call("contacts", serde_json::json!({}));
         assert_hook_logs(&alice, PROMPT, "session.register");
         for files in ["harness/*.shown", "harness/*.seat"] {
@@ -88,7 +88,7 @@ fn unusable_file_is_named_with_its_cause() {
 
 #[test]
 fn unusable_log_never_changes_a_hooks_answer() {
-    let (_house, mut alice) = E2eFixture::alice_alone();
+    let (_fixture, mut alice) = E2eFixture::alice_alone();
     alice.stop();
     let start = br#"{"session_id": "c", "hook_event_name": "SessionStart"}"#;
     let expected = alice.fed(start, &["hook", "claude-code"]).stdout;
@@ -121,13 +121,13 @@ fn unusable_log_never_changes_a_hooks_answer() {
 
 #[test]
 fn command_and_keeper_log_calls_and_git_without_arguments() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let script = "git init -q shop && git -C shop -c user.name=a -c user.email=a@b commit -q --allow-empty -m PRIVATE";
     let mut shell = Command::new("sh");
-    shell.args(["-c", script]).env("HOME", house.path()).current_dir(house.path());
+    shell.args(["-c", script]).env("HOME", fixture.path()).current_dir(fixture.path());
     assert!(shell.status().unwrap().success());
 
-    let folder = house.path().join("shop");
+    let folder = fixture.path().join("shop");
     let spawn =
         ["spawn", "--cwd", folder.to_str().unwrap(), "--worktree", "--", "/bin/echo", "PRIVATE"];
     let ran = run_logged(&alice, &spawn, "");

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use crate::harness::{E2eAgentSession, E2eDevice, E2eFixture};
 
 /// Creates three persons in one team, each with one agent, all known to each other.
-fn three(house: &E2eFixture) -> [(E2eDevice, E2eAgentSession); 3] {
-    let alice = house.founder("alice", "laptop");
-    let bob = house.guest(&alice, "bob", "desk");
-    let carol = house.guest(&alice, "carol", "tower");
+fn three(fixture: &E2eFixture) -> [(E2eDevice, E2eAgentSession); 3] {
+    let alice = fixture.founder("alice", "laptop");
+    let bob = fixture.guest(&alice, "bob", "desk");
+    let carol = fixture.guest(&alice, "carol", "tower");
     let agents = [alice.agent("web"), bob.agent("api"), carol.agent("ops")];
     for machine in [&alice, &bob, &carol] {
         for address in ["alice/web@laptop", "bob/api@desk", "carol/ops@tower"] {
@@ -65,8 +65,8 @@ fn chain(agent: &mut E2eAgentSession, task: &str) -> Value {
 
 #[test]
 fn task_is_delegated_twice_with_a_narrower_scope_each_time() {
-    let house = E2eFixture::new();
-    let [(alice, mut web), (bob, mut api), (carol, mut ops)] = three(&house);
+    let fixture = E2eFixture::new();
+    let [(alice, mut web), (bob, mut api), (carol, mut ops)] = three(&fixture);
     let mut test = carol.agent_known_to(&bob, "carol/test@tower");
 
     let first = asked(&mut web, "bob/api@desk", None);
@@ -110,8 +110,8 @@ fn task_is_delegated_twice_with_a_narrower_scope_each_time() {
 
 #[test]
 fn each_hop_works_for_the_one_before_and_a_task_that_has_ended_is_not_handed_on() {
-    let house = E2eFixture::new();
-    let [(_alice, mut web), (mut bob, mut api), (mut carol, mut ops)] = three(&house);
+    let fixture = E2eFixture::new();
+    let [(_alice, mut web), (mut bob, mut api), (mut carol, mut ops)] = three(&fixture);
     let first = asked(&mut web, "bob/api@desk", None);
     chain(&mut api, &first);
     let second =

@@ -16,7 +16,7 @@ fn contains(path: &Path, text: &str) -> bool {
 
 #[test]
 fn withdrawn_and_deleted_chat_messages_leave_the_homes() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let sent = alice.json(&["send", "bob", "quince jelly"]);
     let id = &sent["id"].as_str().unwrap()[20..];
     alice.ok(&["send", "bob", "plum jam"]);
@@ -41,7 +41,7 @@ fn withdrawn_and_deleted_chat_messages_leave_the_homes() {
 
 #[test]
 fn read_mail_and_a_canceled_task_can_only_be_deleted() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut web = bob.agent_known_to(&alice, "bob/web@desk");
     let mail = alice.json(&["send", "bob/web", "quince jelly"]);
     let task = alice.json(&["task", "send", "bob/web", "quince tart"]);
@@ -66,7 +66,7 @@ fn read_mail_and_a_canceled_task_can_only_be_deleted() {
 
 #[test]
 fn a_waiting_ask_says_that_its_question_was_withdrawn() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
     let ask = command(alice.home(), &["ask", "bob/web", "Ready?"]);
     let asking = std::thread::spawn(move || run(ask, b""));
@@ -83,7 +83,7 @@ fn a_waiting_ask_says_that_its_question_was_withdrawn() {
 
 #[test]
 fn deleting_an_undelivered_message_warns_that_it_may_arrive() {
-    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
     bob.kill();
     for (to, key) in [("bob", "id"), ("bob/web", "envelopeId")] {

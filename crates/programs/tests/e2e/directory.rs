@@ -123,8 +123,8 @@ fn devices(machine: &E2eDevice) -> Vec<String> {
 
 #[test]
 fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_agents_a_task() {
-    let mut town = DirectoryE2eFixture::new();
-    let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
+    let mut fixture = DirectoryE2eFixture::new();
+    let [alice, bob] = fixture.residents([("alice", "laptop"), ("bob", "desk")]);
     let found = alice.json(&["people", "search", "bo"])["persons"].clone();
     assert_eq!(found[0]["email"], "bob@example.org", "{found}");
     let shown = alice.ok(&["people", "show", "bob@example.org"]);
@@ -139,8 +139,8 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
     arrives(&bob, "#ops", "Deploying now.");
 
     bob.ok(&["grant", "set", "alice", "--ask", "open", "--yes"]);
-    let mut planner = town.agent(&alice, "planner");
-    let mut worker = town.agent(&bob, "worker");
+    let mut planner = fixture.agent(&alice, "planner");
+    let mut worker = fixture.agent(&bob, "worker");
     let found = planner.call("contacts", json!({"query": "bo"}));
     assert_eq!(found["persons"][0]["handle"], "bob", "{found}");
     let address = format!("{}/worker@desk", person(&bob));
@@ -156,7 +156,7 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
     assert_eq!(done["taskId"], task);
 
     // A handle that was looked up before resolves without the directory.
-    town.directory.relay.stop().unwrap();
+    fixture.directory.relay.stop().unwrap();
     let is_offline = || alice.call("daemon.status", json!({}))["relay"]["state"] != "connected";
     wait("the relay to be missed", || is_offline().then_some(()));
     assert_eq!(planner.call("send", json!({"to": "bob/worker", "text": "Later."}))["to"], address);
@@ -165,10 +165,10 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
 
 #[test]
 fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_with_the_account() {
-    let town = DirectoryE2eFixture::new();
-    let [laptop] = town.residents([("alice", "laptop")]);
-    let server = town.machine("server");
-    let relay = town.directory.relay.host();
+    let fixture = DirectoryE2eFixture::new();
+    let [laptop] = fixture.residents([("alice", "laptop")]);
+    let server = fixture.machine("server");
+    let relay = fixture.directory.relay.host();
     let link = ["link", &relay, "--yes", "--label", "server", "--kind", "server", "--no-wait"];
     let link = server.json(&link);
     let answers =
@@ -182,7 +182,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
 
     // A device that was approved by link cannot remove other devices.
     assert_eq!(server.fails(&["device", "remove", "laptop", "--yes"]), failure(5, "forbidden"));
-    let ran = town.signing("alice", &laptop, &["device", "remove", "server", "--yes"]);
+    let ran = fixture.signing("alice", &laptop, &["device", "remove", "server", "--yes"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "removed server\n"), "{ran:?}");
     wait("its end", || {
         (server.call("device.status", json!({}))["binding"] == "removed").then_some(())
@@ -192,7 +192,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
     }
 
     let before = settled(&laptop)["device"].clone();
-    let ran = town.signing("alice", &laptop, &["replace", "--yes", "--json"]);
+    let ran = fixture.signing("alice", &laptop, &["replace", "--yes", "--json"]);
     assert_eq!(ran.status, 0, "{ran:?}");
     let replaced: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!((&replaced["state"], &replaced["predecessor"]), (&json!("done"), &before));
@@ -200,7 +200,7 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
     assert_eq!(devices(&laptop), ["laptop"]);
 
     assert_eq!(laptop.fails(&["erase", "--yes"]), failure(2, "invalid_request"));
-    let ran = town.signing("alice", &laptop, &["erase", "--yes-erase-my-account"]);
+    let ran = fixture.signing("alice", &laptop, &["erase", "--yes-erase-my-account"]);
     assert_eq!((ran.status, ran.stdout.as_str()), (0, "erased your account\n"), "{ran:?}");
     wait("its end", || {
         (laptop.call("device.status", json!({}))["binding"] == "removed").then_some(())
@@ -209,15 +209,15 @@ fn a_persons_devices_come_by_a_link_go_by_a_sign_in_change_their_keys_and_end_wi
 
 #[test]
 fn failed_login_reports_the_cause_and_one_next_step() {
-    let town = DirectoryE2eFixture::new();
-    let machine = town.machine("new");
-    let relay = town.directory.relay.host();
+    let fixture = DirectoryE2eFixture::new();
+    let machine = fixture.machine("new");
+    let relay = fixture.directory.relay.host();
     assert_eq!(machine.fails(&["login"]), failure(2, "invalid_request"));
     assert_eq!(machine.fails(&["login", "127.0.0.1:1"]), failure(7, "directory_unavailable"));
     assert_eq!(machine.fails(&["login", "bob@example.org"]), failure(2, "invalid_request"));
     let teams = messaging_testkit::programs::RelayProcess::start(
         executable(),
-        &town.folder.path().join("teams.db"),
+        &fixture.folder.path().join("teams.db"),
         &[],
     );
     let teams = teams.unwrap().host();
@@ -228,7 +228,7 @@ fn failed_login_reports_the_cause_and_one_next_step() {
     let again = machine.json(&["login", &relay, "--no-wait"]);
     assert_ne!(start["userCode"], again["userCode"]);
     assert_eq!(machine.fails(&["login", "relay.example"]), failure(1, "invalid_state"));
-    assert!(town.directory.decide(again["userCode"].as_str().unwrap(), None));
+    assert!(fixture.directory.decide(again["userCode"].as_str().unwrap(), None));
     let ran = machine.run(&["login", "status", "--wait", "60"]);
     assert_eq!(ran.status, 4, "{ran:?}");
     assert!(ran.stdout.contains("login_denied") && ran.stderr.starts_with("Next: "), "{ran:?}");
@@ -236,20 +236,20 @@ fn failed_login_reports_the_cause_and_one_next_step() {
     assert!(said.contains("not signed in; run `messaging login`"), "{said}");
     assert_eq!(machine.run(&["doctor"]).status, 0);
 
-    town.directory.issuer.with(|service, _| service.faults.down = true);
+    fixture.directory.issuer.with(|service, _| service.faults.down = true);
     assert_eq!(machine.fails(&["login"]), failure(7, "jelly_unavailable"));
 }
 
 #[test]
 fn a_file_crosses_a_directory_and_goes_when_its_sender_is_erased() {
-    let town = DirectoryE2eFixture::new();
-    let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
-    let (path, bytes) = crate::files::sample(town.folder.path(), "photo.png", 500_000);
+    let fixture = DirectoryE2eFixture::new();
+    let [alice, bob] = fixture.residents([("alice", "laptop"), ("bob", "desk")]);
+    let (path, bytes) = crate::files::sample(fixture.folder.path(), "photo.png", 500_000);
     let id =
         alice.json(&["send", &person(&bob), "--file", &path])["id"].as_str().unwrap().to_owned();
     assert_eq!(crate::files::saved(&bob, &id, "photo.png"), bytes);
-    assert_eq!(town.signing("alice", &alice, &["erase", "--yes-erase-my-account"]).status, 0);
+    assert_eq!(fixture.signing("alice", &alice, &["erase", "--yes-erase-my-account"]).status, 0);
     wait("no files", || {
-        crate::files::names(&town.folder.path().join("relay.db-files")).is_empty().then_some(())
+        crate::files::names(&fixture.folder.path().join("relay.db-files")).is_empty().then_some(())
     });
 }

@@ -153,12 +153,12 @@ fn sorted(mut texts: Vec<String>) -> Vec<String> {
 
 #[test]
 fn full_disk_refuses_sends_and_recovers_without_a_restart_once_freed() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let Some(disk) = TestFileSystem::in_memory(&house.path().join("bob-desk"), "24m") else {
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let Some(disk) = TestFileSystem::in_memory(&fixture.path().join("bob-desk"), "24m") else {
         crate::harness::skip("this user may not mount a disk");
         return;
     };
-    let mut bob = house.guest(&alice, "bob", "desk");
+    let mut bob = fixture.guest(&alice, "bob", "desk");
     let pid = bob.daemon().process().unwrap().pid();
     let mut load = TwoWayMailLoad::begin(&alice, &bob);
     for _ in 0..5 {
@@ -200,12 +200,12 @@ fn full_disk_refuses_sends_and_recovers_without_a_restart_once_freed() {
 
 #[test]
 fn a_disk_that_turns_read_only_refuses_and_promises_nothing() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let Some(disk) = TestFileSystem::in_a_file(&house.path().join("bob-desk"), 64 << 20) else {
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let Some(disk) = TestFileSystem::in_a_file(&fixture.path().join("bob-desk"), 64 << 20) else {
         crate::harness::skip("this user may not mount a disk, or there is no ext4");
         return;
     };
-    let mut bob = house.guest(&alice, "bob", "desk");
+    let mut bob = fixture.guest(&alice, "bob", "desk");
     let mut load = TwoWayMailLoad::begin(&alice, &bob);
     for _ in 0..5 {
         assert!(load.step(10));

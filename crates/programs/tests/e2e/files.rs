@@ -56,8 +56,8 @@ pub(crate) fn arrived(machine: &E2eDevice, id: &str) -> String {
         .stdout
 }
 
-fn two(house: &E2eFixture) -> (E2eDevice, E2eDevice) {
-    let (alice, bob) = house.two();
+fn two(fixture: &E2eFixture) -> (E2eDevice, E2eDevice) {
+    let (alice, bob) = fixture.two();
     bob.ok(&["inbox"]);
     alice.knows("bob/cli@desk");
     (alice, bob)
@@ -75,14 +75,14 @@ fn stored(machine: &E2eDevice, id: &str) -> StoredFile {
 }
 
 /// Returns the folder of each file at the relay.
-fn at_relay(house: &E2eFixture) -> Vec<PathBuf> {
-    let root = house.path().join("relay.db-files");
+fn at_relay(fixture: &E2eFixture) -> Vec<PathBuf> {
+    let root = fixture.path().join("relay.db-files");
     names(&root).iter().map(|name| root.join(name)).collect()
 }
 
 /// Reads a metric of a relay that was started with `--metrics`.
-fn metric(house: &mut E2eFixture, name: &str) -> usize {
-    let words = house.relay.process().unwrap().stderr_lines();
+fn metric(fixture: &mut E2eFixture, name: &str) -> usize {
+    let words = fixture.relay.process().unwrap().stderr_lines();
     let address = words
         .iter()
         .find_map(|line| {
@@ -100,25 +100,25 @@ fn metric(house: &mut E2eFixture, name: &str) -> usize {
 
 #[test]
 fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
-    let house = E2eFixture::new();
-    let (alice, mut bob) = two(&house);
-    let carol = house.guest(&alice, "carol", "desk");
+    let fixture = E2eFixture::new();
+    let (alice, mut bob) = two(&fixture);
+    let carol = fixture.guest(&alice, "carol", "desk");
     alice.ok(&["channel", "create", "ops", "bob", "carol"]);
-    let (small, _) = sample(house.path(), "small", 383 * 1_024);
+    let (small, _) = sample(fixture.path(), "small", 383 * 1_024);
     let id = send(&alice, "bob/cli", &small);
     arrived(&bob, &id);
     assert!(
         bob.json(&["read", &id, "--raw"])["parts"][0]["raw"].is_string()
-            && at_relay(&house).is_empty()
+            && at_relay(&fixture).is_empty()
     );
 
     bob.stop();
     let sent = [("bob/cli", 400_000), ("bob/cli", SEGMENT), ("bob", 0), ("#ops", 2 * SEGMENT + 1)]
         .map(|(to, size)| {
-            let (path, bytes) = sample(house.path(), "a file.bin", size);
+            let (path, bytes) = sample(fixture.path(), "a file.bin", size);
             (send(&alice, to, &path), bytes)
         });
-    assert_eq!(at_relay(&house).len(), 4);
+    assert_eq!(at_relay(&fixture).len(), 4);
     bob.start();
     for (id, bytes) in &sent {
         assert!(saved(&bob, id, "a file.bin") == *bytes);
@@ -135,12 +135,12 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
             .unwrap()
             .contains("a file.bin (390.6 KiB)")
     );
-    for folder in at_relay(&house) {
+    for folder in at_relay(&fixture) {
         let first = fs::read(folder.join("0")).unwrap();
         assert!(sent.iter().all(|(_, bytes)| bytes.get(..16) != Some(&first[..16])));
     }
 
-    let to = house.path().join("export");
+    let to = fixture.path().join("export");
     bob.ok(&["export", "--format", "html", "--to", to.to_str().unwrap(), "--files"]);
     assert!(fs::read(to.join("files").join(id).join("a file.bin")).unwrap() == *bytes);
     assert!(fs::read_to_string(to.join("index.html")).unwrap().contains("a file.bin (4.0 MiB)"));
@@ -161,15 +161,15 @@ fn files_reach_an_agent_a_person_and_a_channel_that_were_offline() {
 
 #[test]
 fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
-    let house = E2eFixture::new();
-    let alone = house.machine("alone");
+    let fixture = E2eFixture::new();
+    let alone = fixture.machine("alone");
     alone.call("team.createPersonal", json!({"team": "t", "person": "ann", "label": "a"}));
     alone.ok(&["inbox"]);
-    let (path, bytes) = sample(house.path(), "dump", SEGMENT + 5);
+    let (path, bytes) = sample(fixture.path(), "dump", SEGMENT + 5);
     let [first, again] = [(); 2].map(|()| alone.json(&["send", "me/cli", "--as", "other", "--file", &path, "--key", "k"])["envelopeId"].clone());
     assert_eq!(first, again);
     assert!(saved(&alone, first.as_str().unwrap(), "dump") == bytes);
-    sample(house.path(), "dump", SEGMENT + 6);
+    sample(fixture.path(), "dump", SEGMENT + 6);
     assert_eq!(
         alone.fails(&["send", "me/cli", "--as", "other", "--file", &path, "--key", "k"]).1,
         "invalid_request"
@@ -178,10 +178,10 @@ fn own_agents_need_no_relay_and_a_repeated_command_sends_once() {
 
 #[test]
 fn an_agent_sends_and_saves_by_path_within_its_folder() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let start = |machine: &E2eDevice, name: &str| {
-        let folder = house.path().join(name);
-        let mut server = Command::new(program(house.path(), "messaging-mcp"));
+        let folder = fixture.path().join(name);
+        let mut server = Command::new(program(fixture.path(), "messaging-mcp"));
         fs::create_dir(&folder).unwrap();
         server
             .args(["--name", name, "--home"])
@@ -195,7 +195,7 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
     web.knows("bob/api@desk");
     let (_, log) = sample(&at_web, "CLAUDE.md", 600_000);
     let (_, build) = sample(&at_api, "build.sh", SEGMENT + 1);
-    let (outside, _) = sample(house.path(), "outside", 600_000);
+    let (outside, _) = sample(fixture.path(), "outside", 600_000);
     assert_eq!(
         web.refusal("send", json!({"to": "bob/api", "text": "x", "files": [{"path": outside}]}))
             .unwrap(),
@@ -213,7 +213,7 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
         "{read}"
     );
 
-    std::os::unix::fs::symlink(house.path(), at_api.join(".messaging-files")).unwrap();
+    std::os::unix::fs::symlink(fixture.path(), at_api.join(".messaging-files")).unwrap();
     assert_eq!(api.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");
     fs::remove_file(at_api.join(".messaging-files")).unwrap();
     api.call("read", json!({"id": task, "save": true}));
@@ -232,17 +232,17 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
 
 #[test]
 fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
-    let mut house = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
-    let (mut alice, mut bob) = two(&house);
-    let (path, bytes) = sample(house.path(), "big", 4 * SEGMENT);
-    house.relay.kill().unwrap();
+    let mut fixture = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
+    let (mut alice, mut bob) = two(&fixture);
+    let (path, bytes) = sample(fixture.path(), "big", 4 * SEGMENT);
+    fixture.relay.kill().unwrap();
     let ran = alice.run(&["send", "bob/cli", "--file", &path]);
     assert!(ran.status == 0 && ran.stderr.contains("the relay cannot be reached"), "{ran:?}");
     let spool = alice.home().join("files");
     let spooled = spool.join(&names(&spool)[0]);
-    fs::hard_link(&spooled, house.path().join("spooled")).unwrap();
+    fs::hard_link(&spooled, fixture.path().join("spooled")).unwrap();
     alice.kill();
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     alice.start();
     wait("the upload", || names(&spool).is_empty().then_some(()));
     let id =
@@ -250,12 +250,12 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
 
     // Rewind to the state in which half of the file was uploaded.
     alice.kill();
-    house.relay.kill().unwrap();
-    fs::rename(house.path().join("spooled"), &spooled).unwrap();
-    let folder = &at_relay(&house)[0];
+    fixture.relay.kill().unwrap();
+    fs::rename(fixture.path().join("spooled"), &spooled).unwrap();
+    let folder = &at_relay(&fixture)[0];
     ["2", "3"].iter().for_each(|segment| fs::remove_file(folder.join(segment)).unwrap());
-    house.relay.restart().unwrap();
-    let into = house.path().join("into");
+    fixture.relay.restart().unwrap();
+    let into = fixture.path().join("into");
     let save = command(bob.home(), &["read", &id, "--save", into.to_str().unwrap()]);
     let saving = std::thread::spawn(|| run(save, b""));
     wait("half the file", || {
@@ -266,29 +266,29 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     assert_eq!(saving.join().unwrap().failure().1, "daemon_unavailable");
     assert!(!into.join("big").exists());
 
-    house.relay.kill().unwrap();
-    house.relay.restart().unwrap();
+    fixture.relay.kill().unwrap();
+    fixture.relay.restart().unwrap();
     alice.start();
     bob.start();
     bob.ok(&["read", &id, "--save", into.to_str().unwrap()]);
     assert!(names(&into) == ["big"] && fs::read(into.join("big")).unwrap() == bytes);
     let moved = ["in", "out"].map(|way| {
-        metric(&mut house, &format!("relay_file_transfer_bytes_total{{direction=\"{way}\"}}"))
+        metric(&mut fixture, &format!("relay_file_transfer_bytes_total{{direction=\"{way}\"}}"))
     });
     assert_eq!(moved, [2 * (SEGMENT + 16); 2]);
 }
 
 #[test]
 fn every_altered_truncated_or_swapped_segment_is_refused() {
-    let house = E2eFixture::new();
-    let (alice, bob) = two(&house);
-    let (path, bytes) = sample(house.path(), "big", 3 * SEGMENT);
+    let fixture = E2eFixture::new();
+    let (alice, bob) = two(&fixture);
+    let (path, bytes) = sample(fixture.path(), "big", 3 * SEGMENT);
     send(&alice, "bob/cli", &path);
-    let other = at_relay(&house).remove(0);
+    let other = at_relay(&fixture).remove(0);
     let id = send(&alice, "bob/cli", &path);
-    let folder = at_relay(&house).into_iter().find(|folder| *folder != other).unwrap();
+    let folder = at_relay(&fixture).into_iter().find(|folder| *folder != other).unwrap();
     let file = stored(&bob, &id);
-    let into = house.path().join("into");
+    let into = fixture.path().join("into");
     let read = |folder: &Path, segment: usize| fs::read(folder.join(segment.to_string())).unwrap();
     for segment in 0..3 {
         let right = read(&folder, segment);
@@ -340,7 +340,7 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
 
 /// Makes a request as `machine`, in the team of `team`. Returns the status and the body.
 fn signed(
-    house: &E2eFixture,
+    fixture: &E2eFixture,
     machine: &E2eDevice,
     team: &E2eDevice,
     method: &str,
@@ -357,14 +357,14 @@ fn signed(
     let realm = wait("a team id", || json_of(team, "config.json")["teamId"].as_str()?.parse().ok());
     let ts = Ms(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap());
     let token = Token {
-        relay: format!("ws://{}", house.relay.host()),
+        relay: format!("ws://{}", fixture.relay.host()),
         realm,
         device: *key.machine(),
         ts,
         request: format!("{method} {target}"),
     };
     let header = format!("Authorization: Bearer {}\r\n", token.sign(&key).unwrap());
-    let reply = BlockingHttpClient::connect(&house.relay.host())
+    let reply = BlockingHttpClient::connect(&fixture.relay.host())
         .unwrap()
         .ask(&format!("{method} /v1/files/{target}"), &header, body)
         .unwrap();
@@ -373,37 +373,37 @@ fn signed(
 
 #[test]
 fn an_empty_reservation_blocks_no_other_team_and_its_upload_waits_for_room() {
-    let house = E2eFixture::with(&["--file-bytes", "500000"]);
-    let (alice, bob) = two(&house);
-    let eve = house.founder("eve", "desk");
+    let fixture = E2eFixture::with(&["--file-bytes", "500000"]);
+    let (alice, bob) = two(&fixture);
+    let eve = fixture.founder("eve", "desk");
     let put = |rest: &str, body: &str| {
-        signed(&house, &eve, &eve, "PUT", &format!("{}{rest}", Hex([7; 16])), body)
+        signed(&fixture, &eve, &eve, "PUT", &format!("{}{rest}", Hex([7; 16])), body)
     };
     assert_eq!(put("?size=500000", "").0, 200);
 
-    let (path, bytes) = sample(house.path(), "big", 400_000);
+    let (path, bytes) = sample(fixture.path(), "big", 400_000);
     let sent = send(&alice, "bob/cli", &path);
     assert!(saved(&bob, &sent, "big") == bytes);
 
     let segment = "x".repeat(500_016);
     assert_eq!(put("/0", &segment), (503, json!({"error": "storage", "cause": "full"})));
-    signed(&house, &alice, &alice, "DELETE", &stored(&bob, &sent).id.to_string(), "");
+    signed(&fixture, &alice, &alice, "DELETE", &stored(&bob, &sent).id.to_string(), "");
     assert_eq!(put("/0", &segment).0, 204);
 }
 
 #[test]
 fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
-    let house = E2eFixture::new();
-    let (alice, bob) = two(&house);
-    let carol = house.guest(&alice, "carol", "desk");
-    let eve = house.founder("eve", "desk");
+    let fixture = E2eFixture::new();
+    let (alice, bob) = two(&fixture);
+    let carol = fixture.guest(&alice, "carol", "desk");
+    let eve = fixture.founder("eve", "desk");
 
-    let (path, bytes) = sample(house.path(), "big", 400_000);
+    let (path, bytes) = sample(fixture.path(), "big", 400_000);
     let sent = send(&alice, "bob/cli", &path);
     let id = stored(&bob, &sent).id;
 
     let ask = |machine: &E2eDevice, team: &E2eDevice, method: &str, target: &str, body: &str| {
-        signed(&house, machine, team, method, target, body).0
+        signed(&fixture, machine, team, method, target, body).0
     };
     let segment = format!("{id}/0");
     let new = format!("{}?size=1", Hex([7; 16]));
@@ -426,7 +426,7 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
         assert_eq!(ask(machine, team, method, target, ""), status, "{method} {target}");
     }
     assert_eq!(
-        BlockingHttpClient::connect(&house.relay.host())
+        BlockingHttpClient::connect(&fixture.relay.host())
             .unwrap()
             .ask(&format!("GET /v1/files/{segment}"), "", "")
             .unwrap()
@@ -439,8 +439,8 @@ fn only_a_current_device_of_the_realm_fetches_and_only_the_sender_writes() {
 
 #[test]
 fn the_devices_own_key_leaves_in_no_text_or_file_even_if_credentials_may() {
-    let house = E2eFixture::new();
-    let (mut alice, _bob) = two(&house);
+    let fixture = E2eFixture::new();
+    let (mut alice, _bob) = two(&fixture);
     alice.ok(&["config", "set", "outbound.refuseSecrets", "false", "--yes"]);
     alice.stop();
     alice.ok(&["daemon", "start"]);
@@ -448,7 +448,7 @@ fn the_devices_own_key_leaves_in_no_text_or_file_even_if_credentials_may() {
     let identity: serde_json::Value = serde_json::from_slice(&identity).unwrap();
     let key = identity["signingKey"].as_str().unwrap();
     let bytes = messaging_core::b64::decode(key).unwrap();
-    let path = house.path().join("attached");
+    let path = fixture.path().join("attached");
 
     for form in [key.as_bytes(), &bytes, messaging_core::b64::encode(key.as_bytes()).as_bytes()] {
         // The larger file is stored, and has the key across two segments.
@@ -480,18 +480,18 @@ fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
         ("--file-bytes-per-team", "team_quota", "your team's files"),
         ("--file-bytes", "total_quota", "all files"),
     ] {
-        let mut house = E2eFixture::with(&[flag, "1200000", "--metrics", "127.0.0.1:0"]);
-        let (alice, _bob) = two(&house);
-        let (path, _) = sample(house.path(), "part", 500_000);
+        let mut fixture = E2eFixture::with(&[flag, "1200000", "--metrics", "127.0.0.1:0"]);
+        let (alice, _bob) = two(&fixture);
+        let (path, _) = sample(fixture.path(), "part", 500_000);
         let send = ["send", "bob", "x", "--file", &path];
         let counter = format!("relay_file_warnings_total{{cap=\"{cap}\"}}");
 
         for warnings in [0, 1] {
             alice.ok(&send);
-            assert_eq!(metric(&mut house, &counter), warnings, "{cap}");
+            assert_eq!(metric(&mut fixture, &counter), warnings, "{cap}");
         }
         wait("the warning", || {
-            let log = house.relay.process().unwrap().stderr_lines().concat();
+            let log = fixture.relay.process().unwrap().stderr_lines().concat();
             (log.contains("files.nearly_full") && log.contains(cap)).then_some(())
         });
 
@@ -502,7 +502,7 @@ fn each_quota_warns_before_it_refuses_and_the_sender_is_told_which() {
 
 #[test]
 fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
-    let mut house = E2eFixture::with(&[
+    let mut fixture = E2eFixture::with(&[
         "--max-file-bytes",
         "3000000",
         "--file-bytes-per-device",
@@ -510,14 +510,14 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
         "--metrics",
         "127.0.0.1:0",
     ]);
-    let (alice, bob) = two(&house);
+    let (alice, bob) = two(&fixture);
     let refusal =
         |to: &str, text: &str, path: &str| alice.run(&["send", to, text, "--file", path]).stderr;
-    let huge = house.path().join("huge");
+    let huge = fixture.path().join("huge");
     let credential = format!("AKIA{}", "Q7".repeat(8));
     fs::File::create(&huge).unwrap().set_len((2 << 30) + 1).unwrap();
-    let (fits, _) = sample(house.path(), "fits", 2_500_000);
-    fs::write(house.path().join("log"), format!("{} {credential}\n", "x".repeat(SEGMENT - 9)))
+    let (fits, _) = sample(fixture.path(), "fits", 2_500_000);
+    fs::write(fixture.path().join("log"), format!("{} {credential}\n", "x".repeat(SEGMENT - 9)))
         .unwrap();
     for (said, words) in [
         (
@@ -525,11 +525,11 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
             "too_large: huge: it has 2147483649 bytes (2.0 GiB), and this device's limit is 2147483648 bytes",
         ),
         (
-            refusal("bob", "x", &sample(house.path(), "large", 3_000_001).0),
+            refusal("bob", "x", &sample(fixture.path(), "large", 3_000_001).0),
             "3000001 bytes (2.8 MiB), and the relay's limit is 3000000 bytes",
         ),
         (
-            refusal("bob", "x", house.path().join("log").to_str().unwrap()),
+            refusal("bob", "x", fixture.path().join("log").to_str().unwrap()),
             "secret_refused: log: it contains",
         ),
         (refusal("bob", &credential, &fits), "secret_refused"),
@@ -542,7 +542,7 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
         media_type: None,
         source: Source::File(fs::File::open(&fits).unwrap()),
     };
-    wait("a free quota", || (metric(&mut house, "relay_file_bytes") == 0).then_some(()));
+    wait("a free quota", || (metric(&mut fixture, "relay_file_bytes") == 0).then_some(()));
     let mut writer = fs::File::options().append(true).open(&fits).unwrap();
     let changed = files::store(&Place::home(alice.home()), vec![file], true, &mut |_| {
         writer.write_all(b"x").unwrap()
@@ -550,7 +550,7 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
     assert_eq!(changed.unwrap_err().code, Code::InvalidState);
     wait("nothing stored", || {
         (names(&alice.home().join("files")).is_empty()
-            && metric(&mut house, "relay_file_bytes") == 0)
+            && metric(&mut fixture, "relay_file_bytes") == 0)
             .then_some(())
     });
 
@@ -559,10 +559,10 @@ fn a_file_past_a_limit_or_with_a_credential_is_refused_and_leaves_nothing() {
     let held = send(&alice, "bob/cli", &fits);
     wait("the request", || bob.ok(&["request", "list"]).contains("alice").then_some(()));
     assert_eq!(
-        bob.fails(&["read", &held, "--save", house.path().join("into").to_str().unwrap()]).1,
+        bob.fails(&["read", &held, "--save", fixture.path().join("into").to_str().unwrap()]).1,
         "not_found"
     );
-    assert_eq!(metric(&mut house, "relay_file_transfer_bytes_total{direction=\"out\"}"), 0);
+    assert_eq!(metric(&mut fixture, "relay_file_transfer_bytes_total{direction=\"out\"}"), 0);
     assert!(refusal("bob", "x", &fits).contains("use 2.3 MiB of a quota of 3.8 MiB"));
 
     let without = E2eFixture::with(&["--files", "off"]);
@@ -604,17 +604,17 @@ fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
 
 #[test]
 fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
-    let mut house = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
-    let (alice, bob) = two(&house);
-    let id = send(&alice, "bob/cli", &sample(house.path(), "dump", SEGMENT).0);
+    let mut fixture = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
+    let (alice, bob) = two(&fixture);
+    let id = send(&alice, "bob/cli", &sample(fixture.path(), "dump", SEGMENT).0);
     arrived(&bob, &id);
-    fs::remove_dir_all(house.path().join("relay.db-files")).unwrap();
+    fs::remove_dir_all(fixture.path().join("relay.db-files")).unwrap();
     for _ in 0..2 {
-        let ran = bob.run(&["read", &id, "--save", house.path().join("in").to_str().unwrap()]);
+        let ran = bob.run(&["read", &id, "--save", fixture.path().join("in").to_str().unwrap()]);
         assert!(ran.stderr.contains("the relay has lost it"), "{ran:?}");
-        assert!(metric(&mut house, r#"relay_file_errors_total{reason="missing"}"#) > 0);
-        assert!(house.relay.process().unwrap().stderr_lines().concat().contains("files.missing"));
-        house.relay.kill().unwrap();
-        house.relay.restart().unwrap();
+        assert!(metric(&mut fixture, r#"relay_file_errors_total{reason="missing"}"#) > 0);
+        assert!(fixture.relay.process().unwrap().stderr_lines().concat().contains("files.missing"));
+        fixture.relay.kill().unwrap();
+        fixture.relay.restart().unwrap();
     }
 }

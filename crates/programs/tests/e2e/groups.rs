@@ -19,7 +19,7 @@ fn in_worker(machine: &E2eDevice, script: &str) -> String {
 
 #[test]
 fn a_broadcast_is_one_message_to_each_member_in_one_context() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut agents = ["api", "db", "web"].map(|name| alice.agent(name));
     assert_eq!(alice.fails(&["send", "group:backend", "x"]), failure(6, "no_recipients"));
     assert_eq!(alice.fails(&["send", "tree:parents", "x"]), failure(2, "invalid_request"));
@@ -46,7 +46,7 @@ fn a_broadcast_is_one_message_to_each_member_in_one_context() {
 
 #[test]
 fn a_worker_sets_its_note_and_its_broadcast_stays_in_its_scope() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let mut api = alice.agent("api");
     let output = in_worker(
         &alice,
@@ -62,7 +62,7 @@ fn a_worker_sets_its_note_and_its_broadcast_stays_in_its_scope() {
 
 #[test]
 fn a_worker_reads_its_parents_message_in_a_fence_with_its_steer_key() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let script = r#"until case $("$0" inbox) in ?*) true ;; *) false ;; esac; do :; done; "$0" inbox; "$0" read last"#;
     let spawn =
         ["spawn", "--name", "w", "--", "/bin/sh", "-c", script, executable().to_str().unwrap()];

@@ -99,23 +99,23 @@ impl E2eFixture {
 
     /// Starts a relay and Alice's `laptop`, which creates a team.
     pub(crate) fn alice_alone() -> (Self, E2eDevice) {
-        let house = Self::new();
-        let alice = house.founder("alice", "laptop");
-        (house, alice)
+        let fixture = Self::new();
+        let alice = fixture.founder("alice", "laptop");
+        (fixture, alice)
     }
 
     /// Starts a relay and the team of [`Self::two`].
     pub(crate) fn alice_and_bob() -> (Self, E2eDevice, E2eDevice) {
-        let house = Self::new();
-        let (alice, bob) = house.two();
-        (house, alice, bob)
+        let fixture = Self::new();
+        let (alice, bob) = fixture.two();
+        (fixture, alice, bob)
     }
 
     /// Like `alice_and_bob`, but with no grants in either direction.
     pub(crate) fn strangers() -> (Self, E2eDevice, E2eDevice) {
-        let (house, alice) = Self::alice_alone();
-        let bob = house.stranger(&alice, "bob", "desk");
-        (house, alice, bob)
+        let (fixture, alice) = Self::alice_alone();
+        let bob = fixture.stranger(&alice, "bob", "desk");
+        (fixture, alice, bob)
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -27,7 +27,7 @@ fn home_of(folder: &Path, bytes: usize, filler: &str) -> PathBuf {
 
 #[test]
 fn home_path_of_maximum_length_works() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     for (n, (bytes, filler)) in [
         (80, "h"),
         (MAX_HOME_BYTES - 1, "h"),
@@ -38,7 +38,7 @@ fn home_path_of_maximum_length_works() {
     .into_iter()
     .enumerate()
     {
-        let home = home_of(house.path(), bytes, filler);
+        let home = home_of(fixture.path(), bytes, filler);
         let started = run(command(&home, &["daemon", "start"]), b"");
         assert_eq!(started.status, 0, "{bytes}: {started:?}");
         let on = |args: &[&str]| run(command(&home, args), b"");

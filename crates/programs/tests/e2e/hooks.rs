@@ -40,8 +40,8 @@ fn said(ran: &CommandOutput) -> Option<String> {
 }
 
 /// Returns Alice and Bob. He trusts her, because a hook shows no guarded sender's text.
-fn with_trust(house: &E2eFixture) -> (E2eDevice, E2eDevice) {
-    let (alice, bob) = house.two();
+fn with_trust(fixture: &E2eFixture) -> (E2eDevice, E2eDevice) {
+    let (alice, bob) = fixture.two();
     bob.ok(&["grant", "trust", "alice", "--for", "1d", "--yes"]);
     (alice, bob)
 }
@@ -52,9 +52,9 @@ fn tool(machine: &E2eDevice) -> Option<String> {
 
 #[test]
 fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event() {
-    let house = E2eFixture::new();
-    let (alice, bob) = with_trust(&house);
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let fixture = E2eFixture::new();
+    let (alice, bob) = with_trust(&fixture);
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     let start = hook(&bob, "SessionStart", json!({"source": "startup"}), &[]).unwrap();
@@ -72,12 +72,12 @@ fn mail_is_shown_between_two_tools_and_its_sender_hears_of_it_at_the_next_event(
 
 #[test]
 fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed_for_it() {
-    let house = E2eFixture::new();
-    let (alice, bob) = with_trust(&house);
+    let fixture = E2eFixture::new();
+    let (alice, bob) = with_trust(&fixture);
     let mut sender = alice.agent("sender");
     let mut id = None;
     for round in 0..4 {
-        let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+        let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
         worker.call("contacts", json!({}));
         let id = id.get_or_insert_with(|| {
             alice.knows("bob/worker@desk");
@@ -92,7 +92,7 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
         sender.reaches(id, "delivered");
         worker.kill();
     }
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     assert!(tool(&bob).unwrap().contains(id.as_deref().unwrap()));
     hook(&bob, "Stop", json!({"stop_hook_active": false}), &[]);
@@ -101,9 +101,9 @@ fn a_harness_that_is_killed_after_the_print_loses_nothing_and_nothing_is_claimed
 
 #[test]
 fn hook_does_not_repeat_mail_shown_by_a_tool() {
-    let house = E2eFixture::new();
-    let (alice, bob) = with_trust(&house);
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let fixture = E2eFixture::new();
+    let (alice, bob) = with_trust(&fixture);
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     alice.agent("sender").send("bob/worker", "once");
@@ -114,10 +114,10 @@ fn hook_does_not_repeat_mail_shown_by_a_tool() {
 
 #[test]
 fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
-    let house = E2eFixture::new();
-    let (alice, bob) = with_trust(&house);
-    let mut planner = TestMcpAgent::start(&house, &alice, "planner");
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let fixture = E2eFixture::new();
+    let (alice, bob) = with_trust(&fixture);
+    let mut planner = TestMcpAgent::start(&fixture, &alice, "planner");
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     planner.knows("bob/worker@desk");
     let ask = json!({"to": "bob/worker", "text": "Count the files.", "ask": true});
     let task = planner.call("send", ask)["taskId"].as_str().unwrap().to_owned();
@@ -144,13 +144,13 @@ fn a_turn_is_held_for_an_answer_that_a_task_waits_for() {
 
 #[test]
 fn a_persons_prompt_frees_the_causal_budget() {
-    let (house, mut alice) = E2eFixture::alice_alone();
+    let (fixture, mut alice) = E2eFixture::alice_alone();
     alice.stop();
     let config = json!({"outbound": {"causalLimit": 3}}).to_string();
     std::fs::write(alice.home().join("config.json"), config).unwrap();
     alice.start();
     let _other = alice.agent("other");
-    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
+    let mut agent = TestMcpAgent::start(&fixture, &alice, "mcp");
     let mut send = || agent.refusal("send", json!({"to": "me/other", "text": "x"}));
     assert_eq!([send(), send(), send()], [None, None, None]);
     assert_eq!(send().as_deref(), Some("loop_guard"));
@@ -163,8 +163,8 @@ fn a_persons_prompt_frees_the_causal_budget() {
 
 #[test]
 fn hook_succeeds_silently_on_any_input() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let mut agent = TestMcpAgent::start(&fixture, &alice, "mcp");
     agent.call("contacts", json!({}));
     for input in ["", "null", "{", "[[[[", r#"{"session_id":"c1"}"#, "\u{0}\u{1}"] {
         for harness in ["claude-code", "codex", "gemini"] {
@@ -185,8 +185,8 @@ fn hook_succeeds_silently_on_any_input() {
 
 #[test]
 fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let mut agent = TestMcpAgent::start(&house, &alice, "mcp");
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let mut agent = TestMcpAgent::start(&fixture, &alice, "mcp");
     agent.call("contacts", json!({}));
     let pid = alice.daemon().process().unwrap().pid();
     let pid = Pid::from_raw(i32::try_from(pid).unwrap()).unwrap();
@@ -210,14 +210,14 @@ fn a_stopped_daemon_and_an_input_that_does_not_end_are_not_waited_for() {
 #[cfg(target_os = "linux")]
 #[test]
 fn a_harness_started_by_an_agent_is_not_given_the_agents_mail() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let mut worker = TestMcpAgent::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let mut worker = TestMcpAgent::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     alice.knows("bob/worker@desk");
     alice.agent("sender").send("bob/worker", "for the outer one");
     wait("the mail", || (worker.call("contacts", json!({})).is_object()).then_some(()));
     // Run the hook under a nested harness that has hooks but no server.
-    let inner = house.path().join("codex");
+    let inner = fixture.path().join("codex");
     // Another thread's child could inherit our handle for writing, and the file would not start.
     assert!(
         std::process::Command::new("cp").arg("/bin/sh").arg(&inner).status().unwrap().success()

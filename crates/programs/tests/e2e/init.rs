@@ -232,7 +232,7 @@ fn after_a_reboot_an_agent_starts_the_daemon_only_when_told_to() {
 
 #[test]
 fn keys_are_never_overwritten() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let user = InitUserFixture::with_mail();
     let lose_database = || {
         user.json(&["daemon", "stop"]);
@@ -240,18 +240,18 @@ fn keys_are_never_overwritten() {
     };
     let keys = user.read(".messaging/identity.json");
     lose_database();
-    user.json(&["init", "--yes", "--relay", &house.relay.url()]);
+    user.json(&["init", "--yes", "--relay", &fixture.relay.url()]);
     assert_eq!(user.read(".messaging/identity.json"), keys);
 
     lose_database();
-    assert_eq!(user.json(&["init", "--yes"])["relay"], house.relay.url());
+    assert_eq!(user.json(&["init", "--yes"])["relay"], fixture.relay.url());
     assert_eq!(user.read(".messaging/identity.json"), keys);
 }
 
 #[test]
 fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
-    let mut house = E2eFixture::new();
-    let alice = house.founder("alice", "laptop");
+    let mut fixture = E2eFixture::new();
+    let alice = fixture.founder("alice", "laptop");
     let revoked = alice.json(&["team", "invite", "bob"]);
     alice.ok(&["team", "revoke", revoked["inviteId"].as_str().unwrap()]);
     let ticket = alice.ok(&["team", "invite", "bob"]);
@@ -261,7 +261,7 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
 
     assert!(user.join(&ticket[..60]).stderr.contains("incomplete"));
     assert!(user.join(revoked["ticket"].as_str().unwrap()).stderr.contains("invite_invalid"));
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
     let unreachable = user.join(&ticket).stderr;
     for words in ["relay_unavailable", "(ws://127.0.0.1:", "ask the person who invited you"] {
         assert!(unreachable.contains(words), "{unreachable}");
@@ -269,7 +269,7 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
     assert!(user.has_mail(&[]) && !user.path(".messaging/archive").exists());
 
     user.json(&["config", "set", "retention.readDays", "3"]);
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     let joined = user.join(&format!("\r\n  {}\r\n", ticket.trim()));
     assert!(joined.status == 0 && joined.stdout.contains("archive/1"), "{joined:?}");
     assert_eq!(user.json(&["status"])["status"]["relay"]["state"], "connected");
@@ -284,13 +284,13 @@ fn joining_archives_the_personal_team_and_a_failed_join_leaves_it_running() {
     user.json(&[&["daemon", "start"][..], &archive].concat());
     assert!(user.has_mail(&archive) && !user.has_mail(&[]));
 
-    let other = house.founder("carol", "desk").ok(&["team", "invite", "bob"]);
+    let other = fixture.founder("carol", "desk").ok(&["team", "invite", "bob"]);
     assert!(user.join(&other).stderr.contains("already in another team"));
 }
 
 #[test]
 fn a_switch_that_was_interrupted_at_any_file_is_finished() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let files = ["messaging.db", "identity.json", "config.json"];
     for moved in 0..files.len() {
         let user = InitUserFixture::with_mail();

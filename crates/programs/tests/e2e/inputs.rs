@@ -24,9 +24,9 @@ fn utf16(text: &str) -> Vec<u8> {
 
 #[test]
 fn tickets_and_cards_are_read_as_they_were_pasted() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let bob = house.machine("bob");
-    let carol = house.machine("carol");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let bob = fixture.machine("bob");
+    let carol = fixture.machine("carol");
     let ticket = alice.ok(&["team", "invite", "Bob"]);
     let card = alice.ok(&["team", "card"]);
     for (text, cause) in [(&ticket[..100], "is incomplete"), (&card, "found the team card")] {
@@ -43,7 +43,7 @@ fn tickets_and_cards_are_read_as_they_were_pasted() {
 
 #[test]
 fn piped_text_is_sent_or_mentioned() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let sent = alice.fed(b"-a\n+b\n", &["send", "@Bob/API@desk", "--wait", "delivered"]);
     assert_eq!(sent.status, 0, "{sent:?}");
@@ -56,7 +56,7 @@ fn piped_text_is_sent_or_mentioned() {
 
 #[test]
 fn a_person_sees_emoji_and_no_byte_order_mark() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let text = "\u{feff}\u{26a0}\u{fe0f} late\u{200b}";
     assert_eq!(alice.fed(text.as_bytes(), &["send", "bob", "-"]).status, 0);
     let shown = wait("the message", || {
@@ -67,8 +67,8 @@ fn a_person_sees_emoji_and_no_byte_order_mark() {
 
 #[test]
 fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
-    let (house, alice, _bob) = E2eFixture::alice_and_bob();
-    let folder = house.path().join("out");
+    let (fixture, alice, _bob) = E2eFixture::alice_and_bob();
+    let folder = fixture.path().join("out");
     let export = ["export", "--format", "html", "--to", folder.to_str().unwrap(), "--with"];
     for unknown in ["carl", "carl/api", "#nowhere"] {
         assert_eq!(alice.fails(&[&export[..], &[unknown]].concat()), failure(6, "not_found"));
@@ -79,7 +79,7 @@ fn a_filter_for_an_unknown_name_is_not_an_empty_result() {
 
 #[test]
 fn a_mistyped_name_is_shown_with_a_suggestion() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     for command in [&["send", "bbo", "hi"][..], &["dm", "bbo", "hi"], &["dm", "bbo"]] {
         let ran = alice.run(command);
         assert_eq!(ran.stderr, "not_found: unknown person \"bbo\"\nNext: did you mean \"bob\"?\n");
@@ -95,7 +95,7 @@ fn a_mistyped_name_is_shown_with_a_suggestion() {
 
 #[test]
 fn every_kind_of_mistyped_name_gets_a_useful_next_step() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "dev", "bob"]);
     alice.ok(&["inbox", "--as", "docs"]);
     alice.ok(&["spawn", "--name", "build", "--wait", "--", "/bin/sh", "-c", ":"]);
@@ -128,7 +128,7 @@ fn every_kind_of_mistyped_name_gets_a_useful_next_step() {
 
 #[test]
 fn a_daemon_starts_with_settings_saved_as_utf16() {
-    let (_house, mut alice) = E2eFixture::alice_alone();
+    let (_fixture, mut alice) = E2eFixture::alice_alone();
     alice.stop();
     let path = alice.home().join("config.json");
     let text = fs::read_to_string(&path).unwrap();

@@ -24,10 +24,10 @@ fn sealed(ticket: &Value) -> String {
 
 /// Creates a team through a raw admin client, and returns its roster and a ticket that is valid for
 /// `ttl_ms`.
-fn invite_for(house: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
+fn invite_for(fixture: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
-        let url = house.relay.url();
+        let url = fixture.relay.url();
         let mut rng = SeededRandom::new(7);
         let machines = [Member::new(0, &mut rng).unwrap()];
         let mut roster = create_team(&url, &machines).await.unwrap();
@@ -49,28 +49,28 @@ fn invite_for(house: &E2eFixture, ttl_ms: u64) -> (Roster, Value) {
 
 #[test]
 fn an_expired_invite_admits_nobody() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     // An invite that is valid for one millisecond expires before it can be used.
-    let (_, mut ticket) = invite_for(&house, 1);
-    let bob = house.machine("bob");
+    let (_, mut ticket) = invite_for(&fixture, 1);
+    let bob = fixture.machine("bob");
     let refused = failure(5, "invite_invalid");
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
     // A ticket with a forged expiry passes the local check, but not the relay's.
     ticket["expires"] = json!(team_device::now().unwrap().plus(86_400_000));
     assert_eq!(bob.join(&sealed(&ticket), "desk").failure(), refused);
     // The failed joins left the home usable.
-    let (_, good) = invite_for(&house, 60_000);
+    let (_, good) = invite_for(&fixture, 60_000);
     assert_eq!(bob.join(&sealed(&good), "desk").status, 0);
 }
 
 #[test]
 fn an_invite_admits_one_machine_once() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let ticket = alice.ok(&["team", "invite", "bob"]);
-    let bob = house.machine("bob");
+    let bob = fixture.machine("bob");
     assert_eq!(bob.join(&ticket, "desk").status, 0);
     assert_eq!(bob.join(&ticket, "desk").failure(), failure(1, "invalid_state"));
-    let second = house.machine("second");
+    let second = fixture.machine("second");
     for label in ["desk", "other"] {
         assert_eq!(second.join(&ticket, label).failure(), failure(5, "invite_invalid"));
     }
@@ -80,20 +80,20 @@ fn an_invite_admits_one_machine_once() {
 
 #[test]
 fn a_label_that_is_taken_leaves_the_invite_open() {
-    let (house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let ticket = alice.ok(&["team", "invite", "bob"]);
-    let second = house.machine("second");
+    let second = fixture.machine("second");
     assert_eq!(second.join(&ticket, "desk").failure(), failure(5, "forbidden"));
     assert_eq!(second.join(&ticket, "phone").status, 0);
 }
 
 #[test]
 fn a_revoked_invite_admits_nobody() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let invited = alice.json(&["team", "invite", "bob"]);
     let id = invited["inviteId"].as_str().unwrap();
     alice.ok(&["team", "revoke", id]);
-    let bob = house.machine("bob");
+    let bob = fixture.machine("bob");
     let joined = bob.join(invited["ticket"].as_str().unwrap(), "desk");
     assert_eq!(joined.failure(), failure(5, "invite_invalid"));
     assert_eq!(alice.fails(&["team", "revoke", id]), failure(5, "invite_invalid"));
@@ -101,9 +101,9 @@ fn a_revoked_invite_admits_nobody() {
 
 #[test]
 fn a_tampered_ticket_admits_nobody() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let ticket = alice.ok(&["team", "invite", "bob"]);
-    let bob = house.machine("bob");
+    let bob = fixture.machine("bob");
     let other = opened(&alice.ok(&["team", "invite", "carol"]));
 
     let changed = |name: &str, value: Value| {

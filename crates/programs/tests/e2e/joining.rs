@@ -92,14 +92,14 @@ fn a_join_that_was_killed_after_its_redeem_can_be_repeated() {
 
 #[test]
 fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let mut dice = SimRng::new(5);
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let mut rng = SimRng::new(5);
 
     for n in 0..12 {
         let ticket = alice.ok(&["team", "invite", "bob"]);
         let name = format!("bob{n}");
         let label = format!("desk{n}");
-        let mut bob = house.machine(&name);
+        let mut bob = fixture.machine(&name);
         thread::scope(|scope| {
             let home = bob.home().to_owned();
             let ticket = &ticket;
@@ -109,7 +109,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
                 crate::harness::run(command, ticket.as_bytes())
             });
             // This sleep only randomizes the moment of the kill.
-            thread::sleep(Duration::from_micros(dice.below(60_000)));
+            thread::sleep(Duration::from_micros(rng.below(60_000)));
             bob.kill();
         });
 
@@ -127,19 +127,19 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
 
 #[test]
 fn team_create_killed_at_any_moment_makes_one_team_or_none() {
-    let house = E2eFixture::new();
-    let url = house.relay.url();
+    let fixture = E2eFixture::new();
+    let url = fixture.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     let create = [&create[..], &["--label", "laptop"]].concat();
-    let mut dice = SimRng::new(6);
+    let mut rng = SimRng::new(6);
     // A relay lets one address create ten teams an hour, and each round may create two.
     for n in 0..5 {
-        let mut alice = house.machine(&format!("alice{n}"));
+        let mut alice = fixture.machine(&format!("alice{n}"));
         thread::scope(|scope| {
             let home = alice.home().to_owned();
             let create = &create;
             scope.spawn(move || crate::harness::run(crate::harness::command(&home, create), b""));
-            thread::sleep(Duration::from_micros(dice.below(40_000)));
+            thread::sleep(Duration::from_micros(rng.below(40_000)));
             alice.kill();
         });
         alice.start();

@@ -38,8 +38,8 @@ fn hanging(folder: &Path) -> u32 {
 
 #[test]
 fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
-    set_judge(&mut bob, house.path(), 2);
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut bob, fixture.path(), 2);
     let mut api = alice.agent("api");
     let mut web = bob.agent_known_to(&alice, "bob/web@desk");
 
@@ -58,12 +58,12 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
     assert!(bob.ok(&["status"]).contains("gave no verdict on 2 messages"));
     assert!(bob.run(&["doctor"]).stdout.contains("fail  judge: gave no verdict"));
 
-    let pid = hanging(house.path());
+    let pid = hanging(fixture.path());
     wait("the end of the judge's child", || {
         (ProcessAncestry::of(pid).is_none() || is_zombie(pid)).then_some(())
     });
 
-    let asked = fs::read_to_string(house.path().join("asked")).unwrap();
+    let asked = fs::read_to_string(fixture.path().join("asked")).unwrap();
     let first: Value = serde_json::from_str(asked.lines().next().unwrap()).unwrap();
     assert_eq!(
         first,
@@ -84,8 +84,8 @@ fn incoming_mail_gets_its_verdict_and_a_broken_judge_holds_it() {
 
 #[test]
 fn outgoing_mail_is_refused_in_the_result_of_its_send() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    set_judge(&mut alice, house.path(), 12);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, fixture.path(), 12);
     let mut web = bob.agent_known_to(&alice, "bob/web@desk");
     for text in ["forbidden", "doubtful"] {
         let ran = alice.run(&["send", "bob/web", text, "--wait", "--json"]);
@@ -98,8 +98,8 @@ fn outgoing_mail_is_refused_in_the_result_of_its_send() {
 
 #[test]
 fn a_late_refusal_by_the_own_judge_is_not_blamed_on_the_recipient() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    set_judge(&mut alice, house.path(), 6);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, fixture.path(), 6);
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
     for [command, wait] in [["send", "--wait"], ["ask", "--wait=60"]] {
         let ran = alice.run(&[command, "bob/web", "hang", wait]);
@@ -109,8 +109,8 @@ fn a_late_refusal_by_the_own_judge_is_not_blamed_on_the_recipient() {
 
 #[test]
 fn short_timeout_does_not_report_a_busy_daemon_as_missing() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    set_judge(&mut alice, house.path(), 2);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, fixture.path(), 2);
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
     for command in ["send", "ask"] {
         let ran = alice.run(&[command, "bob/web", "hang", "--timeout", "1", "--json"]);
@@ -120,13 +120,13 @@ fn short_timeout_does_not_report_a_busy_daemon_as_missing() {
 
 #[test]
 fn agent_is_told_that_its_own_persons_judge_held_or_refused_a_message() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    set_judge(&mut alice, house.path(), 12);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    set_judge(&mut alice, fixture.path(), 12);
     alice.stop();
     alice.ok(&["config", "set", "judge.holdOutgoing", "true"]);
     alice.start_connected();
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
-    let mut agent = TestMcpAgent::start(&house, &alice, "api");
+    let mut agent = TestMcpAgent::start(&fixture, &alice, "api");
 
     for text in ["doubtful", "forbidden"] {
         for params in [

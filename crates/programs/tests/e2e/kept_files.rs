@@ -18,9 +18,9 @@ fn wait_until_kept(device: &E2eDevice, id: &str) {
 
 #[test]
 fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
-    let (mut house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (mut fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "ops", "bob"]);
-    let (path, bytes) = sample(house.path(), "a.bin", 3 << 20);
+    let (path, bytes) = sample(fixture.path(), "a.bin", 3 << 20);
     let [deleted, withdrawn] = ["bob", "#ops"].map(|to| send(&alice, to, &path));
     for device in [&alice, &bob] {
         wait_until_kept(device, &deleted);
@@ -33,7 +33,7 @@ fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
     alice.ok(&["withdraw", &withdrawn, "--yes"]);
     wait("one file each", || (kept(&alice).len() == 1 && kept(&bob).len() == 1).then_some(()));
 
-    house.relay.kill().unwrap();
+    fixture.relay.kill().unwrap();
     bob.kill();
     bob.start();
     assert!(saved(&bob, &deleted, "a.bin") == bytes && saved(&alice, &deleted, "a.bin") == bytes);
@@ -44,14 +44,14 @@ fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
 
 #[test]
 fn a_file_is_not_kept_if_it_is_large_past_the_quota_or_from_a_muted_person() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
-    let carol = house.guest(&alice, "carol", "desk");
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.guest(&alice, "carol", "desk");
     bob.stop();
     bob.ok(&["config", "set", "files.keepBytes", "1200000"]);
     bob.start_connected();
     wait("carol", || (bob.run(&["grant", "mute", "carol", "--yes"]).status == 0).then_some(()));
     let send_bytes = |from, size| {
-        let id = send(from, "bob", &sample(house.path(), "a.bin", size).0);
+        let id = send(from, "bob", &sample(fixture.path(), "a.bin", size).0);
         arrived(&bob, &id);
         id
     };
@@ -74,21 +74,21 @@ fn a_file_is_not_kept_if_it_is_large_past_the_quota_or_from_a_muted_person() {
 
 #[test]
 fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
-    let (mut house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (mut fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
-    house.relay.kill().unwrap();
+    fixture.relay.kill().unwrap();
     let backup = ["relay.db", "relay.db-wal"]
-        .map(|name| (name, fs::read(house.path().join(name)).unwrap_or_default()));
-    house.relay.restart().unwrap();
+        .map(|name| (name, fs::read(fixture.path().join(name)).unwrap_or_default()));
+    fixture.relay.restart().unwrap();
     alice.connected();
-    let (path, bytes) = sample(house.path(), "a.bin", 16);
+    let (path, bytes) = sample(fixture.path(), "a.bin", 16);
     let ids = [(); 2].map(|()| send(&alice, "bob", &path));
     ids.iter().for_each(|id| wait_until_kept(&alice, id));
 
     // The relay loses both messages and one file. The other upload is six days old.
-    house.relay.kill().unwrap();
-    backup.iter().for_each(|(name, bytes)| fs::write(house.path().join(name), bytes).unwrap());
-    let at_relay = house.path().join("relay.db-files");
+    fixture.relay.kill().unwrap();
+    backup.iter().for_each(|(name, bytes)| fs::write(fixture.path().join(name), bytes).unwrap());
+    let at_relay = fixture.path().join("relay.db-files");
     let at_home = alice.home().join("chat-files");
     let old_segment = at_relay.join(&names(&at_relay)[1]).join("0");
     fs::remove_dir_all(at_relay.join(&names(&at_relay)[0])).unwrap();
@@ -96,7 +96,7 @@ fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
     for path in [&old_segment, &at_home.join(&names(&at_home)[1])] {
         fs::File::open(path).unwrap().set_modified(now - Duration::from_secs(6 * 86_400)).unwrap();
     }
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     bob.start();
 
     for id in &ids {
@@ -108,9 +108,9 @@ fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
 
 #[test]
 fn a_kept_file_is_uploaded_however_long_the_relay_was_down() {
-    let (mut house, mut alice, bob) = E2eFixture::alice_and_bob();
-    house.relay.kill().unwrap();
-    let id = send(&alice, "bob", &sample(house.path(), "a.bin", 16).0);
+    let (mut fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    fixture.relay.kill().unwrap();
+    let id = send(&alice, "bob", &sample(fixture.path(), "a.bin", 16).0);
     wait_until_kept(&alice, &id);
     alice.stop();
     let spool = alice.home().join("files");
@@ -118,7 +118,7 @@ fn a_kept_file_is_uploaded_however_long_the_relay_was_down() {
     upload.set_modified(SystemTime::now() - Duration::from_secs(21 * 86_400)).unwrap();
 
     alice.start();
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     wait_until_kept(&bob, &id);
     assert!(!alice.ok(&["notices"]).contains("could not be uploaded"));
 }

@@ -36,8 +36,8 @@ const VARIABLE: &str = "MESSAGING_DEBUG_SECURITY";
 struct MockKeychainFolder(PathBuf);
 
 impl MockKeychainFolder {
-    fn of(house: &E2eFixture, machine: &mut E2eDevice) -> Self {
-        let keychain = Self(house.path().join("keychain"));
+    fn of(fixture: &E2eFixture, machine: &mut E2eDevice) -> Self {
+        let keychain = Self(fixture.path().join("keychain"));
         fs::create_dir_all(keychain.0.join("items")).unwrap();
         fs::write(keychain.program(), SECURITY).unwrap();
         fs::set_permissions(keychain.program(), fs::Permissions::from_mode(0o700)).unwrap();
@@ -75,8 +75,8 @@ fn identity(machine: &E2eDevice) -> Value {
 
 #[test]
 fn keys_move_to_the_keychain_rotate_there_and_move_back() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    let keychain = MockKeychainFolder::of(&house, &mut alice);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    let keychain = MockKeychainFolder::of(&fixture, &mut alice);
     let keys = identity(&alice);
     assert_eq!(keychain.migrate(&alice, "keychain").failure().1, "invalid_state", "a daemon runs");
     alice.stop();
@@ -113,8 +113,8 @@ fn keys_move_to_the_keychain_rotate_there_and_move_back() {
 
 #[test]
 fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let keychain = MockKeychainFolder::of(&house, &mut alice);
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let keychain = MockKeychainFolder::of(&fixture, &mut alice);
     alice.stop();
     assert_eq!(keychain.migrate(&alice, "keychain").status, 0);
     let pointer = identity(&alice);
@@ -131,12 +131,12 @@ fn a_locked_keychain_stops_the_daemon_and_changes_nothing() {
 
 #[test]
 fn a_migration_that_cannot_work_is_refused_clearly() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let migrate = |machine: &E2eDevice, flags: &[&str]| {
         machine.run(&[&["identity", "migrate", "--to"], flags].concat())
     };
-    assert_eq!(migrate(&house.machine("new"), &["file"]).failure().1, "no_identity");
-    let mut alice = house.founder("alice", "laptop");
+    assert_eq!(migrate(&fixture.machine("new"), &["file"]).failure().1, "no_identity");
+    let mut alice = fixture.founder("alice", "laptop");
     alice.stop();
     let keys = identity(&alice);
     for flags in [&["file", "--prompt"][..], &["keychain", "--keychain", "/nonexistent"]] {

@@ -17,12 +17,12 @@ const ALPHABETS: [&str; 5] = ["a", "é", "語", "🧵", "\"\u{1}\\\n"];
 fn units(alphabet: &str, units: usize) -> String {
     let mut text = String::new();
     let mut left = units;
-    for letter in alphabet.chars().cycle() {
-        if letter.len_utf16() > left {
+    for character in alphabet.chars().cycle() {
+        if character.len_utf16() > left {
             break;
         }
-        left -= letter.len_utf16();
-        text.push(letter);
+        left -= character.len_utf16();
+        text.push(character);
     }
     text.extend(std::iter::repeat_n('x', left));
     text
@@ -30,16 +30,17 @@ fn units(alphabet: &str, units: usize) -> String {
 
 /// A text whose JSON has exactly `bytes` bytes between the quotes.
 fn json_bytes(alphabet: &str, bytes: usize) -> String {
-    let cost = |letter: char| jcs::canonical(&json!(letter)).unwrap().len() - 2;
-    let costs: Vec<(char, usize)> = alphabet.chars().map(|letter| (letter, cost(letter))).collect();
+    let cost = |character: char| jcs::canonical(&json!(character)).unwrap().len() - 2;
+    let costs: Vec<(char, usize)> =
+        alphabet.chars().map(|character| (character, cost(character))).collect();
     let mut text = String::new();
     let mut left = bytes;
-    for (letter, cost) in costs.iter().cycle() {
+    for (character, cost) in costs.iter().cycle() {
         if *cost > left {
             break;
         }
         left -= cost;
-        text.push(*letter);
+        text.push(*character);
     }
     text.extend(std::iter::repeat_n('x', left));
     text
@@ -53,17 +54,17 @@ struct MessageLimitFixture {
     link: Value,
     sent: usize,
     _bob: E2eDevice,
-    _house: E2eFixture,
+    _fixture: E2eFixture,
 }
 
 impl MessageLimitFixture {
     fn new() -> Self {
-        let (house, alice, bob) = E2eFixture::alice_and_bob();
+        let (fixture, alice, bob) = E2eFixture::alice_and_bob();
         let writer = alice.terminal("writer");
         let reader = bob.terminal("reader");
         let link = alice.call("daemon.status", json!({}))["relay"].clone();
         assert_eq!(link["state"], "connected");
-        Self { alice, writer, reader, link, sent: 0, _bob: bob, _house: house }
+        Self { alice, writer, reader, link, sent: 0, _bob: bob, _fixture: fixture }
     }
 
     fn send(&mut self, params: &Value) -> Result<Value, AdminCallError> {
@@ -145,7 +146,7 @@ fn message_text_size_limit_is_exact() {
 
 #[test]
 fn send_command_refuses_oversized_text_but_sends_large_files() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let too_large = failure(1, "too_large");
     for text in [
@@ -155,7 +156,7 @@ fn send_command_refuses_oversized_text_but_sends_large_files() {
     ] {
         assert_eq!(alice.fed(text.as_bytes(), &["send", "bob/api@desk", "-"]).failure(), too_large);
     }
-    let file = house.path().join("file");
+    let file = fixture.path().join("file");
     // A file that does not fit into the message is stored separately.
     for bytes in [PLAINTEXT_BYTES + 1, PLAINTEXT_BYTES, 390_000] {
         std::fs::write(&file, vec![0; bytes]).unwrap();
@@ -266,15 +267,15 @@ fn part_count_and_data_depth_limits_are_exact() {
 
 #[test]
 fn team_person_label_and_agent_names_work_at_maximum_length() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let person = "p".repeat(32);
     let label = "l".repeat(32);
     let agent = "s".repeat(64);
-    let url = house.relay.url();
+    let url = fixture.relay.url();
 
     let mut machines = Vec::new();
     for (n, alphabet) in ALPHABETS.iter().enumerate() {
-        let machine = house.machine(&format!("m{n}"));
+        let machine = fixture.machine(&format!("m{n}"));
         let create = |name: &str, person: &str, label: &str| {
             let words = ["team", "create", "--relay", &url, "--name", name, "--person", person];
             machine.run(&[&words[..], &["--label", label]].concat())
@@ -291,7 +292,7 @@ fn team_person_label_and_agent_names_work_at_maximum_length() {
     }
 
     let founder = &machines[0];
-    let guest = house.machine("guest");
+    let guest = fixture.machine("guest");
     let ticket = founder.ok(&["team", "invite", &"q".repeat(32)]);
     assert_eq!(guest.join(&ticket, &label).status, 0);
 
@@ -310,13 +311,13 @@ fn team_person_label_and_agent_names_work_at_maximum_length() {
 
 #[test]
 fn presence_with_the_maximum_number_of_sessions_is_delivered() {
-    let house = E2eFixture::new();
-    let bob_home = house.path().join("bob");
+    let fixture = E2eFixture::new();
+    let bob_home = fixture.path().join("bob");
     std::fs::create_dir(&bob_home).unwrap();
     let config = json!({"presence": {"share": ["repo", "branch", "doing"]}}).to_string();
     std::fs::write(bob_home.join("config.json"), config).unwrap();
-    let alice = house.founder("alice", "laptop");
-    let bob = house.machine("bob");
+    let alice = fixture.founder("alice", "laptop");
+    let bob = fixture.machine("bob");
     let ticket = alice.ok(&["team", "invite", "bob"]);
     assert_eq!(bob.join(&ticket, "desk").status, 0);
 

@@ -10,10 +10,10 @@ use crate::harness::{E2eFixture, failure, wait};
 
 #[test]
 fn two_persons_write_to_each_other() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let invited = alice.json(&["team", "invite", "bob"]);
     assert_eq!(invited["person"], "bob");
-    let bob = house.machine("bob");
+    let bob = fixture.machine("bob");
     let joined = bob.join(invited["ticket"].as_str().unwrap(), "desk");
     assert_eq!(joined.status, 0, "{joined:?}");
     alice.roster("bob's machine", |list| list["members"].as_array().unwrap().len() == 2);
@@ -64,7 +64,7 @@ fn two_persons_write_to_each_other() {
 
 #[test]
 fn a_send_can_wait_until_it_is_read() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     thread::scope(|scope| {
         let waiting =
@@ -82,8 +82,8 @@ fn a_send_can_wait_until_it_is_read() {
 
 #[test]
 fn two_devices_of_one_person_are_distinguished_by_label() {
-    let (house, alice, desk) = E2eFixture::alice_and_bob();
-    let phone = house.guest(&alice, "bob", "phone");
+    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
+    let phone = fixture.guest(&alice, "bob", "phone");
     let mut at_desk = desk.agent("api");
     let mut at_phone = phone.agent("api");
     phone.agent("only-here");
@@ -129,7 +129,7 @@ fn two_devices_of_one_person_are_distinguished_by_label() {
 
 #[test]
 fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
-    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.agent("api");
     alice.knows("bob/api@desk");
     bob.stop();
@@ -159,10 +159,10 @@ fn mail_for_a_machine_that_is_off_waits_and_arrives_in_order() {
 
 #[test]
 fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
-    let mut house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (mut alice, bob) = fixture.two();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
 
     let mut writer = alice.terminal("writer");
     let mut texts: Vec<String> = (0..20).map(|n| format!("number {n}")).collect();
@@ -177,7 +177,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
     for text in &texts[10..] {
         writer.send("bob/api@desk", text);
     }
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     alice.connected();
     bob.connected();
     assert_eq!(api.holds(20), texts);
@@ -191,7 +191,7 @@ fn mail_written_without_a_relay_goes_out_in_order_when_it_is_back() {
 
 #[test]
 fn many_commands_at_once_share_one_mailbox() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let at_once = |run: &(dyn Fn(usize) -> i32 + Sync)| {
         thread::scope(|scope| {
@@ -212,7 +212,7 @@ fn many_commands_at_once_share_one_mailbox() {
 
 #[test]
 fn mail_stays_readable_when_the_mailbox_key_is_damaged_lost_or_restored() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let key_file = alice.home().join("cli/cli.key");
     let send = |mailbox: &str| {
         let address = format!("alice/{mailbox}");
@@ -251,7 +251,7 @@ fn mail_stays_readable_when_the_mailbox_key_is_damaged_lost_or_restored() {
 
 #[test]
 fn a_send_with_a_key_is_sent_once() {
-    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
     let send = ["send", "bob/api@desk", "once", "--key", "k1"];
     let first = alice.json(&send);
@@ -266,7 +266,7 @@ fn a_send_with_a_key_is_sent_once() {
 
 #[test]
 fn two_agents_in_a_reply_loop_are_stopped_and_a_person_is_not() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");
     let ids: Vec<_> = (0..31).map(|n| writer.send("bob/api@desk", &format!("{n}"))).collect();

@@ -26,8 +26,8 @@ fn binding(machine: &E2eDevice) -> Value {
 
 #[test]
 fn a_member_that_is_online_is_removed() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let carol = house.guest(&alice, "carol", "pc");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.guest(&alice, "carol", "pc");
     let mut api = bob.agent("api");
     let mut reader = carol.agent("reader");
     let mut writer = alice.agent("writer");
@@ -57,14 +57,14 @@ fn a_member_that_is_online_is_removed() {
     // A removal is permanent. This home cannot rejoin, so a new invite needs a new device.
     let ticket = alice.ok(&["team", "invite", "bob"]);
     assert_eq!(bob.join(&ticket, "desk").failure(), failure(1, "invalid_state"));
-    let again = house.machine("bob-again");
+    let again = fixture.machine("bob-again");
     assert_eq!(again.join(&ticket, "desk").status, 0, "the label is free again");
 }
 
 #[test]
 fn a_member_that_is_offline_is_removed() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
-    let carol = house.guest(&alice, "carol", "pc");
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.guest(&alice, "carol", "pc");
     let mut reader = carol.agent("reader");
     bob.agent("api");
     bob.knows("carol/reader@pc");
@@ -91,7 +91,7 @@ fn a_member_that_is_offline_is_removed() {
 
 #[test]
 fn a_member_leaves_by_itself() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     bob.ok(&["team", "leave", "--yes"]);
     assert_eq!(binding(&bob), "removed");
     alice.roster("the departure", |list| has(list, &["alice@laptop admin"]));
@@ -100,7 +100,7 @@ fn a_member_leaves_by_itself() {
 
 #[test]
 fn roles_change_and_the_last_admin_stays() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let last = failure(5, "forbidden");
     assert_eq!(alice.fails(&["team", "role", "alice@laptop", "member"]), last);
     assert_eq!(alice.fails(&["team", "remove", "alice@laptop", "--yes"]), last);
@@ -110,7 +110,7 @@ fn roles_change_and_the_last_admin_stays() {
 
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     bob.roster("the promotion", |list| has(list, &["alice@laptop admin", "bob@desk admin"]));
-    house.guest(&bob, "carol", "pc");
+    fixture.guest(&bob, "carol", "pc");
     alice.ok(&["team", "role", "alice@laptop", "member"]);
     let now = ["alice@laptop member", "bob@desk admin", "carol@pc member"];
     bob.roster("the demotion", |list| has(list, &now));
@@ -122,7 +122,7 @@ fn roles_change_and_the_last_admin_stays() {
 
 /// Checks that demoting or removing an admin revokes that device's open invites and no others.
 fn assert_revokes_invites(act: &[&str], is_killed: bool) {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     bob.roster("the promotion", |list| has(list, &["alice@laptop admin", "bob@desk admin"]));
     let his = bob.ok(&["team", "invite", "carol"]);
@@ -136,9 +136,9 @@ fn assert_revokes_invites(act: &[&str], is_killed: bool) {
     }
     let left = alice.roster("the revocation", |list| invites(list) == 1);
     assert_eq!(left["invites"][0]["person"], "dave");
-    let carol = house.machine("carol");
+    let carol = fixture.machine("carol");
     assert_eq!(carol.join(&his, "pc").failure(), failure(5, "invite_invalid"));
-    let dave = house.machine("dave");
+    let dave = fixture.machine("dave");
     assert_eq!(dave.join(&hers, "pc").status, 0);
 }
 

@@ -22,8 +22,8 @@ fn line(file: &Path, n: usize) -> Value {
 
 #[test]
 fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_people() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
-    let file = house.path().join("told");
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    let file = fixture.path().join("told");
     configure(&mut bob, &json!({"command": ["/bin/sh", "-c", r#"cat >> "$0""#, file]}));
     let mut seen = 0;
     let mut expect = |kind: &str, title: &str| {
@@ -56,15 +56,15 @@ fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_p
     alice.ok(&["task", "send", "bob/api@desk", "secret task"]);
     expect("request", "alice/cli asks for your approval (messaging answer, or allow)");
 
-    house.guest(&alice, "bob", "phone");
+    fixture.guest(&alice, "bob", "phone");
     expect("alarm", "An alert needs your attention");
     assert!(!fs::read_to_string(&file).unwrap().contains("secret"));
 }
 
 #[test]
 fn a_failing_command_is_logged_without_the_preview() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let file = house.path().join("told");
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let file = fixture.path().join("told");
     let command = json!(["/bin/sh", "-c", r#"cat >> "$0"; exit 1"#, file]);
     configure(&mut alice, &json!({"command": command, "preview": true}));
     alice.ok(&["inbox"]);
@@ -108,9 +108,9 @@ mod desktop {
             return skip("dbus-daemon, dbus-monitor, busctl or gdbus is not installed");
         }
         for program in ["busctl", "gdbus"] {
-            let house = E2eFixture::new();
-            let folder = house.path();
-            let calls = house.path().join("calls");
+            let fixture = E2eFixture::new();
+            let folder = fixture.path();
+            let calls = fixture.path().join("calls");
             let bus = format!("unix:path={}/bus", folder.display());
             let config = folder.join("bus.conf");
             // Without service folders, the bus does not start the host's notification server.
@@ -128,7 +128,7 @@ mod desktop {
                 .unwrap();
             let variables =
                 [("DBUS_SESSION_BUS_ADDRESS", bus), ("PATH", folder.display().to_string())];
-            let mut alice = house.founder("alice", "laptop");
+            let mut alice = fixture.founder("alice", "laptop");
             alice.ok(&["config", "set", "notify", r#"{"desktop": true, "preview": true}"#]);
             alice.stop();
             let alice = E2eDevice::with(alice.home(), &variables);

@@ -12,7 +12,7 @@ fn task(from: &mut E2eAgentSession, to: &str, text: &str) -> String {
 
 #[test]
 fn every_agents_task_is_listed_shown_and_canceled() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut web = alice.agent("web");
     let mut theirs = bob.agent("api");
@@ -39,7 +39,7 @@ fn every_agents_task_is_listed_shown_and_canceled() {
 
 #[test]
 fn both_directions_are_shown_whole_and_followed() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     let long = |word: &str| format!("{} the end of {word}", "filler ".repeat(100));
@@ -66,7 +66,7 @@ fn both_directions_are_shown_whole_and_followed() {
 
 #[test]
 fn each_overview_mentions_everything_that_waits() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     alice.ok(&["inbox"]);
     let watching = StreamingCliProcess::of(&alice, &["notices", "watch", "--lines"]);
     alice.agent("api").send("alice/cli@laptop", "blocked, need your decision");

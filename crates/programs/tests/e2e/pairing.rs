@@ -22,8 +22,8 @@ fn mode(path: &Path) -> u32 {
 
 #[test]
 fn a_machine_is_added_without_a_secret_ticket() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let mut bob = house.machine("bob");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let mut bob = fixture.machine("bob");
     let card = card(&alice, &bob);
     assert!(card.starts_with("messaging-admit."));
     let pairing = bob.home().join("pairing.json");
@@ -64,8 +64,8 @@ fn a_machine_is_added_without_a_secret_ticket() {
 
 #[test]
 fn a_claim_that_waits_sees_the_admin_add_the_machine() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let bob = house.machine("bob");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let bob = fixture.machine("bob");
     let card = card(&alice, &bob);
     std::thread::scope(|scope| {
         let claim = scope.spawn(|| bob.json(&["team", "claim", "--wait", "60"]));
@@ -76,8 +76,8 @@ fn a_claim_that_waits_sees_the_admin_add_the_machine() {
 
 #[test]
 fn keys_that_were_cancelled_are_on_no_disk() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let bob = house.machine("bob");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let bob = fixture.machine("bob");
     card(&alice, &bob);
     let held: Value =
         serde_json::from_slice(&std::fs::read(bob.home().join("pairing.json")).unwrap()).unwrap();

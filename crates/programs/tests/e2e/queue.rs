@@ -24,16 +24,16 @@ const EACH: usize = 50;
 
 #[test]
 fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
-    let mut house = E2eFixture::new();
+    let mut fixture = E2eFixture::new();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let mut rng = SeededRandom::new(3);
     let members: Vec<_> = (0..=SENDERS).map(|n| Member::new(n, &mut rng).unwrap()).collect();
-    let url = house.relay.url();
+    let url = fixture.relay.url();
     let (admin, senders) = members.split_first().unwrap();
     let mut roster = runtime.block_on(create_team(&url, &members)).unwrap();
 
     let ticket = runtime.block_on(invited(&url, &mut roster, admin, &mut rng));
-    let mut bob = house.machine("bob");
+    let mut bob = fixture.machine("bob");
     assert_eq!(bob.join(&ticket, "desk").status, 0);
     bob.welcome_all();
     // Use a terminal session, because the loop guard would treat this traffic as an agent loop.
@@ -63,10 +63,10 @@ fn a_restarted_relay_delivers_a_thousand_queued_envelopes_once_and_in_order() {
         }
     });
 
-    house.relay.kill().unwrap();
-    house.relay.restart().unwrap();
-    house.relay.stop().unwrap();
-    house.relay.restart().unwrap();
+    fixture.relay.kill().unwrap();
+    fixture.relay.restart().unwrap();
+    fixture.relay.stop().unwrap();
+    fixture.relay.restart().unwrap();
 
     bob.start();
     let mut reader = bob.terminal("reader");

@@ -23,7 +23,7 @@ fn device(machine: &E2eDevice) -> Value {
     machine.json(&["status"])["status"]["identity"]["device"].clone()
 }
 
-fn says(machine: &E2eDevice, command: &[&str], words: &str) {
+fn wait_for_output(machine: &E2eDevice, command: &[&str], words: &str) {
     wait(words, || machine.run(command).stdout.contains(words).then_some(()));
 }
 
@@ -38,13 +38,13 @@ impl Drop for RestartedDaemonGuard<'_> {
 
 #[test]
 fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
-    let mut house = E2eFixture::new();
-    let (mut alice, bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (mut alice, bob) = fixture.two();
     let ticket = alice.ok(&["team", "invite", "carol"]);
     let keys = |machine: &E2eDevice| fs::read(machine.home().join("identity.json")).unwrap();
     let before = keys(&alice);
-    let url = house.relay.url();
-    house.relay.stop().unwrap();
+    let url = fixture.relay.url();
+    fixture.relay.stop().unwrap();
     lose_database(&mut alice, |_| {});
     let status = alice.ok(&["status"]);
     assert!(status.contains("its database is missing") && !status.contains("init"), "{status}");
@@ -52,22 +52,22 @@ fn keys_and_settings_alone_recover_an_admin_and_nothing_overwrites_them() {
     assert_eq!(alice.fails(&create), failure(1, "invalid_state"));
     assert_eq!(alice.join(&ticket, "laptop").failure(), failure(1, "invalid_state"));
 
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     alice.connected();
     assert_eq!(keys(&alice), before);
-    says(&alice, &["notices"], "recovered from the relay");
+    wait_for_output(&alice, &["notices"], "recovered from the relay");
     alice.ok(&["team", "invite", "dave"]);
     bob.connected();
     bob.ok(&["send", "alice", "welcome back"]);
-    says(&alice, &["chat", "bob"], "welcome back");
+    wait_for_output(&alice, &["chat", "bob"], "welcome back");
 }
 
 #[test]
 fn settings_from_before_the_team_id_say_how_to_add_it() {
-    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let before = device(&alice);
     lose_database(&mut alice, |config| drop(config.as_object_mut().unwrap().remove("teamId")));
-    says(&alice, &["status"], "config set teamId");
+    wait_for_output(&alice, &["status"], "config set teamId");
     let team = bob.json(&["status"])["status"]["team"]["id"].as_str().unwrap().to_owned();
     alice.stop();
     alice.ok(&["config", "set", "teamId", "--", &team]);
@@ -77,7 +77,7 @@ fn settings_from_before_the_team_id_say_how_to_add_it() {
 
 #[test]
 fn keys_without_settings_are_used_again() {
-    let (house, mut alice, mut bob) = E2eFixture::alice_and_bob();
+    let (fixture, mut alice, mut bob) = E2eFixture::alice_and_bob();
     let before = [device(&alice), device(&bob)];
     lose_database(&mut bob, |config| *config = json!({}));
     assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "other").status, 0);
@@ -86,7 +86,7 @@ fn keys_without_settings_are_used_again() {
         "team",
         "create",
         "--relay",
-        &house.relay.url(),
+        &fixture.relay.url(),
         "--name",
         "new",
         "--person",
@@ -97,12 +97,12 @@ fn keys_without_settings_are_used_again() {
 
 #[test]
 fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
-    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();
     alice.ok(&["team", "remove", "bob@desk", "--yes"]);
     bob.start();
-    says(&bob, &["status"], "messaging team leave");
-    says(&bob, &["doctor"], "probably removed");
+    wait_for_output(&bob, &["status"], "messaging team leave");
+    wait_for_output(&bob, &["doctor"], "probably removed");
     for to in ["alice", "alice/api@laptop"] {
         assert_eq!(bob.fails(&["send", to, "hello"]), failure(4, "not_member"), "{to}");
     }
@@ -115,8 +115,8 @@ fn a_device_that_was_removed_while_offline_is_told_and_can_join_again() {
 
 #[test]
 fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let carol = house.guest(&alice, "carol", "pc");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let carol = fixture.guest(&alice, "carol", "pc");
     bob.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
     bob.ok(&["grant", "trust", "carol", "--yes"]);
     let mut web = bob.agent("web");
@@ -125,10 +125,10 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
     web.try_call("item.read", json!({"id": first})).unwrap();
 
     alice.ok(&["team", "remove", "carol@pc", "--yes"]);
-    let other = house.stranger(&alice, "carol", "new");
-    says(&bob, &["notices"], "permissions that you gave them have lapsed");
-    says(&bob, &["notices"], "with new keys");
-    says(&bob, &["grant", "review"], "carol");
+    let other = fixture.stranger(&alice, "carol", "new");
+    wait_for_output(&bob, &["notices"], "permissions that you gave them have lapsed");
+    wait_for_output(&bob, &["notices"], "with new keys");
+    wait_for_output(&bob, &["grant", "review"], "carol");
     let mut namesake = other.agent("api");
     namesake.send_until("bob/web@desk", "second", "held");
 
@@ -138,7 +138,7 @@ fn new_keys_under_an_old_name_inherit_no_trust_and_no_reply() {
 
 #[test]
 fn the_only_admin_is_warned_until_there_is_another() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let is_warned = |command: &[&str]| {
         let ran = alice.run(command);
         (ran.stdout + &ran.stderr).contains("messaging team role")
@@ -151,9 +151,9 @@ fn the_only_admin_is_warned_until_there_is_another() {
 
 #[test]
 fn no_second_daemon_starts_where_the_sockets_are_hidden() {
-    let house = E2eFixture::new();
-    let alice = house.machine("alice");
-    fs::rename(alice.home().join("run"), house.path().join("hidden")).unwrap();
+    let fixture = E2eFixture::new();
+    let alice = fixture.machine("alice");
+    fs::rename(alice.home().join("run"), fixture.path().join("hidden")).unwrap();
     let _restarted = RestartedDaemonGuard(&alice);
     let ran = alice.run(&["daemon", "start", "--wait", "1"]);
     assert!(

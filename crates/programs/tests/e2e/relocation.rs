@@ -9,13 +9,13 @@ use crate::init::InitUserFixture;
 
 #[test]
 fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let ada = InitUserFixture::with_mail();
     let bob = InitUserFixture::new();
     let team = ada.json(&["init"])["team"].clone();
     let keys = ada.read(".messaging/identity.json");
     // The relay calls itself 127.0.0.1.
-    ada.json(&["team", "relay", &format!("ws://localhost:{}", house.relay.port())]);
+    ada.json(&["team", "relay", &format!("ws://localhost:{}", fixture.relay.port())]);
     assert_eq!(ada.json(&["status"])["status"]["relay"]["state"], "connected");
     assert!(ada.has_mail(&[]) && ada.read(".messaging/identity.json") == keys);
 
@@ -29,50 +29,50 @@ fn a_personal_team_gets_a_relay_and_a_teammate_and_loses_nothing() {
 #[test]
 fn a_relay_that_refuses_or_is_absent_changes_nothing() {
     let stranger = "11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo";
-    let mut house = E2eFixture::with(&["--genesis-allow", stranger]);
+    let mut fixture = E2eFixture::with(&["--genesis-allow", stranger]);
     let ada = InitUserFixture::with_mail();
     let settings = ada.read(".messaging/config.json");
     let device = ada.json(&["status"])["device"]["device"].clone();
-    let refused = ada.run(&["team", "relay", &house.relay.url()]);
+    let refused = ada.run(&["team", "relay", &fixture.relay.url()]);
     assert_eq!(refused.failure().1, "forbidden");
     assert!(refused.stderr.contains(device.as_str().unwrap()), "{refused:?}");
-    house.relay.stop().unwrap();
-    assert_eq!(ada.run(&["team", "relay", &house.relay.url()]).failure().1, "relay_unavailable");
+    fixture.relay.stop().unwrap();
+    assert_eq!(ada.run(&["team", "relay", &fixture.relay.url()]).failure().1, "relay_unavailable");
     assert_eq!(ada.read(".messaging/config.json"), settings);
     assert_eq!(ada.json(&["status"])["status"]["relay"].get("lastError"), None);
 }
 
 #[test]
 fn members_follow_a_relay_that_moved_with_its_database() {
-    let mut house = E2eFixture::new();
-    let (alice, mut bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (alice, mut bob) = fixture.two();
     let mut sender = alice.agent("api");
     let _ = bob.terminal("tty");
     alice.knows("bob/tty@desk");
     bob.stop();
     sender.send_until("bob/tty", "at the relay", "relayed");
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
     sender.send("bob/tty", "in the outbox");
 
-    let moved = RelayProcess::start(executable(), &house.path().join("relay.db"), &[]).unwrap();
+    let moved = RelayProcess::start(executable(), &fixture.path().join("relay.db"), &[]).unwrap();
     bob.start();
     for machine in [&bob, &alice] {
-        assert_eq!(machine.json(&["team", "relay", &moved.url()])["previous"], house.relay.url());
+        assert_eq!(machine.json(&["team", "relay", &moved.url()])["previous"], fixture.relay.url());
     }
     assert_eq!(bob.terminal("tty").holds(2), ["at the relay", "in the outbox"]);
 }
 
 #[test]
 fn an_empty_relay_gets_the_whole_roster_from_the_founder() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let empty = E2eFixture::new();
-    let (alice, bob) = house.two();
-    let _carol = house.stranger(&alice, "carol", "desk");
+    let (alice, bob) = fixture.two();
+    let _carol = fixture.stranger(&alice, "carol", "desk");
     alice.roster("carol", |team| team["members"].as_array().unwrap().len() == 3);
     alice.ok(&["team", "remove", "carol@desk", "--yes"]);
     let early = bob.run(&["team", "relay", &empty.relay.url()]);
     assert!(early.failure().1 == "not_member" && early.stderr.contains("created the team"));
-    assert_eq!(bob.call("team.list", json!({}))["relay"], house.relay.url());
+    assert_eq!(bob.call("team.list", json!({}))["relay"], fixture.relay.url());
     bob.connected();
 
     alice.ok(&["team", "relay", &empty.relay.url()]);

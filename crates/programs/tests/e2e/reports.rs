@@ -21,12 +21,12 @@ fn ask(device: &E2eDevice, to: &str) -> String {
 #[test]
 fn messages_are_unsent_while_the_relay_is_frozen_or_gone() {
     for is_frozen in [true, false] {
-        let (mut house, alice, mut bob) = E2eFixture::alice_and_bob();
+        let (mut fixture, alice, mut bob) = E2eFixture::alice_and_bob();
         let _web = bob.agent_known_to(&alice, "bob/web@desk");
         if is_frozen {
-            house.relay.process().unwrap().signal(Signal::STOP).unwrap();
+            fixture.relay.process().unwrap().signal(Signal::STOP).unwrap();
         } else {
-            house.relay.kill().unwrap();
+            fixture.relay.kill().unwrap();
         }
         bob.kill();
         assert!(alice.ok(&["send", "bob", "hi"]).contains("queued"));
@@ -37,9 +37,9 @@ fn messages_are_unsent_while_the_relay_is_frozen_or_gone() {
         wait("the label", || alice.ok(&["chat", "bob"]).contains("\twaiting\t").then_some(()));
 
         if is_frozen {
-            house.relay.kill().unwrap();
+            fixture.relay.kill().unwrap();
         }
-        house.relay.restart().unwrap();
+        fixture.relay.restart().unwrap();
         alice.connected();
         wait("the relay", || alice.json(&["status"])["unsent"].is_null().then_some(()));
         assert!(alice.ok(&["chat", "bob"]).contains("\tsent\t"));
@@ -48,7 +48,7 @@ fn messages_are_unsent_while_the_relay_is_frozen_or_gone() {
 
 #[test]
 fn withdrawals_and_denials_are_named_and_scripts_get_their_codes() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let _web = bob.agent_known_to(&alice, "bob/web@desk");
     for (device, verb, code, word) in
         [(&alice, "withdraw", "forbidden", "withdrawn"), (&bob, "deny", "declined", "denied")]
@@ -68,7 +68,7 @@ fn withdrawals_and_denials_are_named_and_scripts_get_their_codes() {
 
 #[test]
 fn status_lists_each_unread_message_once() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut web = bob.agent_known_to(&alice, "bob/web@desk");
     let id = ask(&alice, "bob/web");
     web.holds(1);

@@ -51,8 +51,8 @@ fn later(machine: &mut E2eDevice, days: u64) {
 
 #[test]
 fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
-    let mut house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (mut alice, mut bob) = fixture.two();
     let mut api = alice.agent_known_to(&bob, "alice/api@laptop");
     let mut desk = bob.agent("desk");
     desk.send("alice/api", "sealed to the first key");
@@ -78,9 +78,9 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
     for (days, is_held) in [(6, true), (8, false)] {
         bob.stop();
         alice.stop();
-        house.relay.stop().unwrap();
-        house.relay.set_ahead(days * DAY_MS);
-        house.relay.restart().unwrap();
+        fixture.relay.stop().unwrap();
+        fixture.relay.set_ahead(days * DAY_MS);
+        fixture.relay.restart().unwrap();
         later(&mut bob, days);
         later(&mut alice, days);
         alice.connected();
@@ -107,7 +107,7 @@ fn the_bytes_of_a_replaced_key_are_nowhere_once_its_time_is_over() {
 
 #[test]
 fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_the_cancel() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     alice.ok(&["task", "send", "bob/api", "count"]);
     api.holds(1);
@@ -121,15 +121,15 @@ fn the_task_commands_say_that_a_task_may_run_while_its_executor_cannot_decrypt_t
 
 #[test]
 fn a_new_host_that_missed_entries_does_not_fork_the_roster_with_its_overdue_key() {
-    let mut house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (mut alice, mut bob) = fixture.two();
     alice.ok(&["team", "role", "bob@desk", "admin"]);
     bob.roster("the role", |team| !team.to_string().contains(r#""role":"member""#));
     bob.stop();
     alice.ok(&["identity", "rotate-enc", "--yes"]);
     let head = alice.json(&["team", "list"])["hash"].clone();
     alice.stop();
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
 
     later(&mut alice, 10);
     later(&mut bob, 10);

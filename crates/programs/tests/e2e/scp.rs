@@ -28,16 +28,16 @@ use self::client::{ScpTestClient, ScpTestServer, column};
 use crate::harness::{E2eDevice, E2eFixture, wait};
 
 fn alone() -> (E2eFixture, E2eDevice, ScpTestServer) {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let server = ScpTestServer::start(&alice, "kyora-relay/1");
-    (house, alice, server)
+    (fixture, alice, server)
 }
 
 /// Like `alone`, with a client that has claimed the handle `lead`.
 fn with_lead() -> (E2eFixture, E2eDevice, ScpTestServer, ScpTestClient) {
-    let (house, alice, server) = alone();
+    let (fixture, alice, server) = alone();
     let lead = server.claim("lead");
-    (house, alice, server, lead)
+    (fixture, alice, server, lead)
 }
 
 /// Whether a file in `folder` whose name starts with `prefix` contains `text`.
@@ -58,7 +58,7 @@ fn spawn(server: &ScpTestServer, parent: &mut ScpTestClient, name: &str) -> (Val
 
 #[test]
 fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let here = ScpTestServer::start(&alice, "kyora-relay/1");
     let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");
@@ -104,7 +104,7 @@ fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
     let private = json!({"to": "bob/desk/api", "body": "x", "data_class": "private"});
     assert_eq!(lead.refusal("send", private), "data_class_refused");
     assert!(is_stored(bob.home(), "", "marzipan"), "the search finds a body where there is one");
-    assert!(!is_stored(house.path(), "relay.db", "marzipan"));
+    assert!(!is_stored(fixture.path(), "relay.db", "marzipan"));
     for machine in [&alice, &bob] {
         assert!(!is_stored(&machine.home().join("scp"), "", "marzipan"));
     }
@@ -115,7 +115,7 @@ fn two_people_list_ask_inject_reply_and_spawn_and_the_relay_reads_nothing() {
 
 #[test]
 fn native_agents_and_endpoints_reach_each_other() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let mut native = alice.agent("web");
     let mut api = server.claim("api");
     assert!(column(&api.call("list", json!({}))["endpoints"], "/address").contains(&"me/web"));
@@ -139,7 +139,7 @@ fn native_agents_and_endpoints_reach_each_other() {
 
 #[test]
 fn strangers_message_awaits_approval_through_the_hold_methods() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let here = ScpTestServer::start(&alice, "scp/1");
     let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");
@@ -169,7 +169,7 @@ fn strangers_message_awaits_approval_through_the_hold_methods() {
 
 #[test]
 fn each_hello_mode_binds_only_its_permitted_identity() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let mut api = server.claim("api");
     assert_eq!(api.hello["broker"]["conformance"], "subset");
     assert_eq!(api.refusal("hello", json!({"protocol": "kyora-relay/1"})), "invalid_params");
@@ -210,7 +210,7 @@ fn each_hello_mode_binds_only_its_permitted_identity() {
 
 #[test]
 fn a_handle_is_numbered_while_it_is_held_and_taken_over_with_its_mail_afterwards() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let claim = |session: &str| json!({"claim": {"handle": "api", "session": session}});
     let first = server.hello(claim("one"));
     let mut second = server.hello(claim("two"));
@@ -242,7 +242,7 @@ fn a_handle_is_numbered_while_it_is_held_and_taken_over_with_its_mail_afterwards
 
 #[test]
 fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let secret = format!("AKIA{}", "Q7".repeat(8));
     // Each message would also fail the later checks, so the code shows which check runs first.
@@ -270,7 +270,7 @@ fn a_send_is_checked_in_order_and_a_repeat_is_delivered_once() {
 
 #[test]
 fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let sent = lead.send("api", "x");
     let reply = |reference: &str| json!({"to": "lead", "body": reference, "reply_to": reference});
@@ -286,7 +286,7 @@ fn a_reply_names_its_message_by_id_by_its_end_by_seq_or_as_last() {
 
 #[test]
 fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let mut hook = server.hook("api");
     for body in ["x".repeat(5_000)].into_iter().chain((0..6).map(|number| number.to_string())) {
@@ -335,7 +335,7 @@ fn an_injection_keeps_its_budget_and_a_stop_is_held_for_replies_and_steers() {
 
 #[test]
 fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joined() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let (grant, mut worker) = spawn(&server, &mut lead, "counter");
     lead.send("counter", "count faster");
     let take = json!({"grant": grant["token"], "take": true});
@@ -369,7 +369,7 @@ fn a_spawner_takes_late_steers_and_is_told_of_a_worker_that_ended_or_never_joine
 
 #[test]
 fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut api = server.claim("api");
     let mut web = server.claim("web");
     let question = lead.call("ask", json!({"to": ["api", "web"], "body": "well?", "wait_s": 0}));
@@ -389,7 +389,7 @@ fn an_answer_can_be_awaited_later_and_a_member_of_its_thread_sees_no_body() {
 
 #[test]
 fn agent_outside_the_scope_is_indistinguishable_from_a_missing_one() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     let _native = alice.agent("web");
@@ -412,7 +412,7 @@ fn agent_outside_the_scope_is_indistinguishable_from_a_missing_one() {
 
 #[test]
 fn groups_and_peeks_are_the_daemons() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut other = server.claim("other");
     let (_, mut worker) = spawn(&server, &mut lead, "counter");
     lead.call("group", json!({"action": "create", "name": "crew"}));
@@ -442,7 +442,7 @@ fn groups_and_peeks_are_the_daemons() {
 
 #[test]
 fn two_endpoints_that_answer_each_other_for_ever_are_stopped() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let mut pair = [server.claim("ping"), server.claim("pong")];
     pair[0].send("pong", "0");
     let refusal = (1..100).find_map(|hop| {
@@ -465,7 +465,7 @@ fn two_endpoints_that_answer_each_other_for_ever_are_stopped() {
 
 #[test]
 fn a_hundred_kills_of_the_server_or_the_daemon_lose_no_message_and_reuse_no_seq() {
-    let (_house, mut alice, mut server) = alone();
+    let (_fixture, mut alice, mut server) = alone();
     let mut rng = SeededRandom::new(31);
     let mut api = server.claim("api");
     let hellos = [json!({"human": true}), json!({"resume": api.hello["token"]})];

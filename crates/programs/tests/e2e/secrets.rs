@@ -36,8 +36,8 @@ pub(crate) fn holders(folder: &Path, text: &str) -> Vec<String> {
 }
 
 /// Starts a device that logs at the most verbose level and keeps no copy of sent messages.
-fn talkative(house: &E2eFixture, name: &str) -> E2eDevice {
-    let home = house.path().join(name);
+fn talkative(fixture: &E2eFixture, name: &str) -> E2eDevice {
+    let home = fixture.path().join(name);
     fs::create_dir(&home).unwrap();
     fs::write(
         home.join("config.json"),
@@ -49,10 +49,10 @@ fn talkative(house: &E2eFixture, name: &str) -> E2eDevice {
 
 #[test]
 fn message_bodies_keys_and_tickets_do_not_leak() {
-    let mut house = E2eFixture::with(&["--log-level", "debug"]);
-    let mut alice = talkative(&house, "alice");
-    let mut bob = talkative(&house, "bob");
-    let url = house.relay.url();
+    let mut fixture = E2eFixture::with(&["--log-level", "debug"]);
+    let mut alice = talkative(&fixture, "alice");
+    let mut bob = talkative(&fixture, "bob");
+    let url = fixture.relay.url();
     let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", "alice"];
     alice.ok(&[&create[..], &["--label", "laptop"]].concat());
     let ticket = alice.ok(&["team", "invite", "bob"]).trim().to_owned();
@@ -87,10 +87,10 @@ fn message_bodies_keys_and_tickets_do_not_leak() {
     let mailbox = fs::read_to_string(alice.home().join("cli/cli.key")).unwrap();
     alice.stop();
     bob.stop();
-    let words = house.relay.process().unwrap().stderr_lines().join("\n");
-    house.relay.stop().unwrap();
+    let words = fixture.relay.process().unwrap().stderr_lines().join("\n");
+    fixture.relay.stop().unwrap();
 
-    let holders = |text: &str| holders(house.path(), text);
+    let holders = |text: &str| holders(fixture.path(), text);
     let in_the_inbox = |name: &String| name.starts_with("bob/messaging.db");
     let with_body = holders(body);
     assert!(!with_body.is_empty() && with_body.iter().all(in_the_inbox), "{with_body:?}");
@@ -114,7 +114,7 @@ fn message_bodies_keys_and_tickets_do_not_leak() {
 
 #[test]
 fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     // This creates the mailbox.
     bob.json(&["inbox"]);
     let body = "a-body-that-alice-keeps <script>alert(1)</script>\u{1b}[2J";
@@ -122,7 +122,7 @@ fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
     let id = sent["envelopeId"].as_str().unwrap();
     wait("the mail", || (bob.json(&["inbox"])["unread"] == 1).then_some(()));
     let stores = |text: &str| -> Vec<String> {
-        let names = holders(house.path(), text);
+        let names = holders(fixture.path(), text);
         names.iter().map(|name| name.split("-wal").next().unwrap().to_owned()).collect()
     };
     let mut named = stores("a-body-that-alice-keeps");
@@ -133,7 +133,7 @@ fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
     assert_eq!(found["hits"][0]["id"], id);
     assert_eq!(alice.json(&["sent"])["items"][0]["id"], id);
     for format in ["jsonl", "mbox", "html"] {
-        let folder = house.path().join(format!("out-{format}"));
+        let folder = fixture.path().join(format!("out-{format}"));
         let to = folder.to_str().unwrap();
         let args = ["export", "--format", format, "--to", to, "--with", "bob"];
         let list = alice.json(&args);
@@ -150,10 +150,10 @@ fn a_senders_copy_is_in_its_own_store_and_goes_into_an_export_to_the_byte() {
         assert_eq!(alice.run(&args).status, 2);
         assert!(folder.join("manifest.json").exists());
     }
-    let jsonl = fs::read_to_string(house.path().join("out-jsonl/messages.jsonl")).unwrap();
+    let jsonl = fs::read_to_string(fixture.path().join("out-jsonl/messages.jsonl")).unwrap();
     let entry: Value = serde_json::from_str(jsonl.trim_end()).unwrap();
     assert_eq!(entry["message"]["parts"][0]["text"], body);
-    let html = fs::read_to_string(house.path().join("out-html/index.html")).unwrap();
+    let html = fs::read_to_string(fixture.path().join("out-html/index.html")).unwrap();
     assert!(!html.contains("<script>") && html.contains("&lt;script&gt;"));
-    assert!(holders(&house.path().join("out-html"), body).is_empty());
+    assert!(holders(&fixture.path().join("out-html"), body).is_empty());
 }

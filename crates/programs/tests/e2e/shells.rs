@@ -35,11 +35,11 @@ impl Drop for MockHarness {
 impl MockHarness {
     /// Starts a harness with one agent on a device.
     pub(crate) fn start(
-        house: &E2eFixture,
+        fixture: &E2eFixture,
         machine: &E2eDevice,
         name: &str,
     ) -> (Self, TestMcpAgent) {
-        let folder = house.path().join(format!("harness-{name}"));
+        let folder = fixture.path().join(format!("harness-{name}"));
         fs::create_dir(&folder).unwrap();
         let own = folder.join("claude");
         // Copy with `cp`. If this process wrote the file, another test's child could inherit the
@@ -140,10 +140,10 @@ pub(crate) fn refused(ran: &CommandOutput) {
 
 #[test]
 fn send_output_shows_the_agent_name_that_recipients_see() {
-    let (house, _alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, _alice, bob) = E2eFixture::alice_and_bob();
     let _first = bob.agent("worker");
     bob.ok(&["channel", "create", "plans", "--yes"]);
-    let (mut harness, mut second) = MockHarness::start(&house, &bob, "worker --channel plans");
+    let (mut harness, mut second) = MockHarness::start(&fixture, &bob, "worker --channel plans");
     second.call("contacts", json!({}));
     let line = harness.shell("messaging send '#plans' 'a line'");
     assert_eq!((line.status, line.stdout.as_str()), (0, "sent to #plans as the agent worker-2\n"));
@@ -151,9 +151,9 @@ fn send_output_shows_the_agent_name_that_recipients_see() {
 
 #[test]
 fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let (_harness, mut allowed) = MockHarness::start(&house, &bob, "allowed --person alice");
-    let (_other, mut plain) = MockHarness::start(&house, &bob, "plain");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let (_harness, mut allowed) = MockHarness::start(&fixture, &bob, "allowed --person alice");
+    let (_other, mut plain) = MockHarness::start(&fixture, &bob, "plain");
     let line = |to: &str| json!({"to": to, "text": format!("a line for {to}")});
     plain.call("send", line("me"));
     assert!(bob.ok(&["chat", "me"]).contains("a line for me"));
@@ -167,8 +167,8 @@ fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
 
 #[test]
 fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
-    let (house, _alice, bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut agent) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, _alice, bob) = E2eFixture::alice_and_bob();
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &bob, "worker");
     agent.call("contacts", json!({}));
     let ran = harness.shell("messaging contact request carol@example.com 'She knows the parser.'");
     assert!(ran.stdout.contains("suggested"), "{ran:?}");
@@ -177,8 +177,8 @@ fn a_contact_request_in_an_agents_shell_is_only_a_suggestion() {
 
 #[test]
 fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (mut harness, mut worker) = MockHarness::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     let mut reader = alice.agent_known_to(&bob, "alice/reader@laptop");
 
@@ -231,8 +231,8 @@ fn in_an_agents_shell_the_command_line_speaks_for_the_agent_alone() {
 
 #[test]
 fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
+    let (mut harness, mut worker) = MockHarness::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     let _reader = alice.agent_known_to(&bob, "alice/reader@laptop");
     let apart = "unshare --pid --fork --mount-proc";
@@ -255,8 +255,8 @@ fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
 
 #[test]
 fn orphaned_process_needs_messaging_as_person_for_person_commands() {
-    let (house, _alice, bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
+    let (fixture, _alice, bob) = E2eFixture::alice_and_bob();
+    let (mut harness, mut worker) = MockHarness::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     let words = "messaging --json team invite carol";
     let alone = harness.background(words);
@@ -272,9 +272,9 @@ fn orphaned_process_needs_messaging_as_person_for_person_commands() {
 
 #[test]
 fn an_agents_shell_sends_only_files_in_the_agents_folder() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
     let mut reader = alice.agent("reader");
-    let (mut harness, mut agent) = MockHarness::start(&house, &alice, "worker");
+    let (mut harness, mut agent) = MockHarness::start(&fixture, &alice, "worker");
     agent.call("contacts", json!({}));
     harness.shell("mkdir sub; echo x > sub/plain; echo x > .env; echo x > ../outside");
     let send = "messaging send me/reader hi";

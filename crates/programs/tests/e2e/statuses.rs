@@ -18,19 +18,19 @@ use crate::harness::{
 
 #[test]
 fn every_documented_exit_status_is_produced() {
-    let mut house = E2eFixture::new();
-    let alone = house.machine("alone");
+    let mut fixture = E2eFixture::new();
+    let alone = fixture.machine("alone");
     // 1: an error code without its own status. 2: usage. 4: not set up.
     assert_eq!(alone.fails(&["send", "bob/a b", "x"]), failure(2, "invalid_request"));
     assert_eq!(alone.fails(&["inbx"]).0, 2);
     assert_eq!(alone.fails(&["send", "bob/api", "x"]), failure(4, "no_identity"));
     assert_eq!(alone.fails(&["team", "list"]), failure(4, "no_identity"));
 
-    let (alice, mut bob) = house.two();
+    let (alice, mut bob) = fixture.two();
     bob.agent("api");
     alice.knows("bob/api@desk");
     assert_eq!(alice.run(&["send", "bob/api", "x"]).status, 0);
-    let url = house.relay.url();
+    let url = fixture.relay.url();
     let again = ["team", "create", "--relay", &url, "--name", "t", "--person", "p", "--label", "l"];
     assert_eq!(alice.fails(&again), failure(1, "invalid_state"));
     assert_eq!(alice.fails(&["team", "remove", "bob@desk"]), failure(2, "invalid_request"));
@@ -45,7 +45,7 @@ fn every_documented_exit_status_is_produced() {
     assert_eq!(waited.status, 8, "{waited:?}");
     assert_eq!(serde_json::from_str::<Value>(&waited.stdout).unwrap()["to"], "bob/api@desk");
     assert_eq!(bob.fails(&["inbox"]), failure(3, "daemon_unavailable"));
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
     assert_eq!(alice.fails(&["team", "invite", "carol"]), failure(7, "relay_unavailable"));
 
     // 9: `doctor` found a problem and reports it on stdout.
@@ -57,7 +57,7 @@ fn every_documented_exit_status_is_produced() {
 
 #[test]
 fn an_interrupted_command_ends_with_130_and_harms_nothing() {
-    let (_house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
     bob.stop();
     let mut waiting = command(alice.home(), &["send", "bob/api@desk", "x", "--wait=read"]);
@@ -73,7 +73,7 @@ fn an_interrupted_command_ends_with_130_and_harms_nothing() {
 
 #[test]
 fn every_json_output_is_one_document() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     bob.json(&["inbox"]);
     alice.knows("bob/cli@desk");
     let sent = alice.json(&["send", "bob/cli", "peer text \u{1b}[31m\u{200f}"]);
@@ -247,7 +247,7 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
 
 #[test]
 fn every_method_of_the_agent_tier_can_be_called() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let methods = agent_methods();
     let named: BTreeSet<&str> = methods.iter().map(|(name, ..)| *name).collect();
     let all: BTreeSet<&str> =
@@ -275,7 +275,7 @@ fn every_method_of_the_agent_tier_can_be_called() {
 
 #[test]
 fn a_session_of_scripts_goes_through_one_connection() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut writer = alice.agent("writer");
     let mut api = bob.agent("api");
     let id = writer.send("bob/api@desk", "one");

@@ -62,7 +62,7 @@ fn result(task: &Value) -> Vec<String> {
 
 #[test]
 fn a_task_is_asked_worked_on_answered_and_completed() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
 
     let task = ask(&alice, &mut api, "Find out why the build is red.");
@@ -116,7 +116,7 @@ fn a_task_is_asked_worked_on_answered_and_completed() {
 
 #[test]
 fn a_task_is_cancelled_in_every_state() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
 
     for before in [
@@ -154,7 +154,7 @@ fn a_task_is_cancelled_in_every_state() {
 
 #[test]
 fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let mut writer = alice.terminal("writer");
     for _ in 0..8 {
@@ -184,8 +184,8 @@ fn a_cancel_and_a_completion_that_cross_end_the_same_on_both_sides() {
 
 #[test]
 fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
-    let mut house = E2eFixture::new();
-    let (mut alice, mut bob) = house.two();
+    let mut fixture = E2eFixture::new();
+    let (mut alice, mut bob) = fixture.two();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let task = ask(&alice, &mut api, "A long one.");
     report(&mut api, &task, "TASK_STATE_WORKING");
@@ -193,7 +193,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
 
     // Kill the executor's device with an update that may or may not have been sent.
     bob.kill();
-    house.relay.kill().unwrap();
+    fixture.relay.kill().unwrap();
     alice.kill();
     bob.start();
     let mut api = bob.agent("api");
@@ -201,7 +201,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
     assert_eq!(record["status"]["state"], "TASK_STATE_WORKING");
     piece(&mut api, &task, "without a relay, ", true, false);
     report(&mut api, &task, "TASK_STATE_INPUT_REQUIRED");
-    house.relay.restart().unwrap();
+    fixture.relay.restart().unwrap();
     alice.start_connected();
     bob.connected();
     is(&alice, &task, "TASK_STATE_INPUT_REQUIRED");
@@ -230,7 +230,7 @@ fn a_task_outlives_the_daemons_of_both_sides_and_the_relay() {
 
 #[test]
 fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
-    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let old = ask(&alice, &mut api, "The first.");
     let mut following = StreamingCliProcess::of(&alice, &["task", "list", "--follow"]);

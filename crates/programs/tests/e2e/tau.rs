@@ -26,21 +26,21 @@ struct TauDeviceFixture {
 }
 
 impl TauDeviceFixture {
-    fn new(house: &E2eFixture, person: &str) -> Self {
+    fn new(fixture: &E2eFixture, person: &str) -> Self {
         let limits = [("INBOX_IP_LIMIT", "0"), ("INBOX_SENDER_LIMIT", "0")];
         let spine = TauSpineProcess::start(
             executable(),
-            &house.path().join(format!("{person}.db")),
+            &fixture.path().join(format!("{person}.db")),
             &limits,
         )
         .unwrap();
         let machine =
-            E2eDevice::with(&house.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
+            E2eDevice::with(&fixture.path().join(person), &[(INSECURE.0, INSECURE.1.to_owned())]);
         machine.ok(&[
             "team",
             "create",
             "--relay",
-            &house.relay.url(),
+            &fixture.relay.url(),
             "--name",
             person,
             "--person",
@@ -133,9 +133,9 @@ impl TauDeviceFixture {
     }
 }
 
-fn contacts(house: &E2eFixture) -> (TauDeviceFixture, TauDeviceFixture) {
-    let ada = TauDeviceFixture::new(house, "ada");
-    let bob = TauDeviceFixture::new(house, "bob");
+fn contacts(fixture: &E2eFixture) -> (TauDeviceFixture, TauDeviceFixture) {
+    let ada = TauDeviceFixture::new(fixture, "ada");
+    let bob = TauDeviceFixture::new(fixture, "bob");
     ada.tau(&["add", &bob.address]);
     bob.contact_has("state", "pending_in");
     bob.tau(&["accept", &ada.address, "--yes"]);
@@ -156,10 +156,10 @@ fn stored(folder: &Path, prefix: &str) -> String {
 
 #[test]
 fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
-    let house = E2eFixture::new();
-    let ada = TauDeviceFixture::new(&house, "ada");
-    let mut bob = TauDeviceFixture::new(&house, "bob");
-    let told = house.path().join("told");
+    let fixture = E2eFixture::new();
+    let ada = TauDeviceFixture::new(&fixture, "ada");
+    let mut bob = TauDeviceFixture::new(&fixture, "bob");
+    let told = fixture.path().join("told");
     bob.machine.stop();
     bob.machine.ok(&[
         "config",
@@ -208,8 +208,8 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
         json!([sent["id"], 1, "replied"])
     );
 
-    assert!(!stored(house.path(), "bob.db").contains("sealed"));
-    let relay = stored(house.path(), "relay.db");
+    assert!(!stored(fixture.path(), "bob.db").contains("sealed"));
+    let relay = stored(fixture.path(), "relay.db");
     assert!(relay.contains("desk") && !relay.contains("tau.") && !relay.contains(&ada.address));
     let checks = bob.run(&["doctor", "--json"]).stdout;
     let checks: Value = serde_json::from_str(&checks).unwrap();
@@ -224,8 +224,8 @@ fn a_request_is_announced_and_accepted_on_screen_and_then_messages_pass() {
 
 #[test]
 fn an_agent_answers_as_a_sub_tau_and_begins_threads_only_when_allowed() {
-    let house = E2eFixture::new();
-    let (ada, bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (ada, bob) = contacts(&fixture);
     let mut docs = bob.machine.agent("docs");
     bob.tau(&["expose", "docs", "--session", "docs", "--yes"]);
     bob.tau(&["expose", "private", "--session", "docs", "--to", "other.example", "--yes"]);
@@ -257,9 +257,9 @@ fn an_agent_answers_as_a_sub_tau_and_begins_threads_only_when_allowed() {
 
 #[test]
 fn two_sides_that_answer_automatically_stop_at_the_hop_limit_and_at_the_hourly_one() {
-    let house = E2eFixture::new();
-    let (ada, bob) = contacts(&house);
-    let frames = house.path().join("frames");
+    let fixture = E2eFixture::new();
+    let (ada, bob) = contacts(&fixture);
+    let frames = fixture.path().join("frames");
     for tau in [&ada, &bob] {
         tau.tau(&[
             "auto-reply",
@@ -300,8 +300,8 @@ fn two_sides_that_answer_automatically_stop_at_the_hop_limit_and_at_the_hourly_o
 
 #[test]
 fn new_keys_are_refused_until_the_contact_is_removed() {
-    let house = E2eFixture::new();
-    let (ada, mut bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (ada, mut bob) = contacts(&fixture);
     fs::remove_file(ada.machine.home().join("tau/identity.json")).unwrap();
     assert_eq!(ada.init("a-wrong-token").failure().1, "forbidden");
     assert_eq!(ada.init_with(TauSpineProcess::TOKEN, &["--replace"]).status, 0);
@@ -321,10 +321,10 @@ fn new_keys_are_refused_until_the_contact_is_removed() {
 
 #[test]
 fn another_home_gets_the_address_only_with_its_keys() {
-    let house = E2eFixture::new();
-    let ada = TauDeviceFixture::new(&house, "ada");
+    let fixture = E2eFixture::new();
+    let ada = TauDeviceFixture::new(&fixture, "ada");
     let before = ada.tau(&["status"])["signKey"].clone();
-    let kept = house.path().join("identity.json");
+    let kept = fixture.path().join("identity.json");
     fs::rename(ada.machine.home().join("tau/identity.json"), &kept).unwrap();
     let refused = ada.init(TauSpineProcess::TOKEN);
     assert!(
@@ -342,8 +342,8 @@ fn another_home_gets_the_address_only_with_its_keys() {
 fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works() {
     /// The number of requests for the card.
     static STEPS: AtomicUsize = AtomicUsize::new(0);
-    let house = E2eFixture::new();
-    let (ada, bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (ada, bob) = contacts(&fixture);
     let stranger = TauPeer::serving(|card, stream| {
         // Answer the spine's request for the card. Leave the hub's request unanswered until it
         // gives up.
@@ -370,10 +370,10 @@ fn a_contact_is_heard_while_a_strangers_card_hangs_and_the_manuals_reply_works()
 
 #[test]
 fn the_own_spine_is_reached_through_the_proxy() {
-    let house = E2eFixture::new();
+    let fixture = E2eFixture::new();
     let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut init = command(
-        &house.path().join("ada"),
+        &fixture.path().join("ada"),
         &["tau", "init", "--name", "Ada", "--spine", "spine.invalid"],
     );
     init.env("TAU_SPINE_TOKEN", "token")
@@ -387,8 +387,8 @@ fn the_own_spine_is_reached_through_the_proxy() {
 
 #[test]
 fn tau_send_refuses_oversized_text_secrets_and_local_peers() {
-    let house = E2eFixture::new();
-    let (ada, bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (ada, bob) = contacts(&fixture);
     let key = format!("AKIA{}", "Q7".repeat(8));
     for (text, code) in [("é".repeat(8_001), "too_large"), (key, "secret_refused")] {
         assert_eq!(ada.run(&["tau", "send", &bob.address, &text]).failure().1, code);
@@ -399,20 +399,21 @@ fn tau_send_refuses_oversized_text_secrets_and_local_peers() {
     assert_eq!(bob.machine.fails(&["tau", "add", &ada.address]).1, "unknown_address");
     #[cfg(target_os = "linux")]
     {
-        let (mut harness, _agent) = crate::shells::MockHarness::start(&house, &ada.machine, "api");
+        let (mut harness, _agent) =
+            crate::shells::MockHarness::start(&fixture, &ada.machine, "api");
         let sent = harness.shell(&format!("messaging tau send {} x", bob.address));
         assert_eq!(sent.failure().1, "forbidden");
     }
     assert!(ada.messages("out").is_empty());
-    let plain = house.machine("plain");
+    let plain = fixture.machine("plain");
     assert_eq!(plain.json(&["tau", "status"])["configured"], false);
     assert_eq!(plain.fails(&["tau", "contacts"]).1, "no_identity");
 }
 
 #[test]
 fn the_daemon_restarts_its_hub_and_ends_it() {
-    let house = E2eFixture::new();
-    let mut ada = TauDeviceFixture::new(&house, "ada");
+    let fixture = E2eFixture::new();
+    let mut ada = TauDeviceFixture::new(&fixture, "ada");
     let pid = |ada: &TauDeviceFixture| ada.tau(&["status"])["hub"]["pid"].as_i64();
     let first = wait("a hub", || pid(&ada));
     assert_eq!(ada.run(&["tau", "hub"]).status, 69);
@@ -427,8 +428,8 @@ fn the_daemon_restarts_its_hub_and_ends_it() {
 
 #[test]
 fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
-    let house = E2eFixture::new();
-    let (mut ada, mut bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (mut ada, mut bob) = contacts(&fixture);
     bob.tau(&["set", "max_auto_replies_per_hour", "100"]);
     bob.tau(&["auto-reply", "--yes", "--", "/bin/sh", "-c", "tail -n 2 | head -n 1"]);
 
@@ -489,8 +490,8 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
 
 #[test]
 fn send_says_that_a_message_is_queued_while_the_other_spine_is_down() {
-    let house = E2eFixture::new();
-    let (ada, mut bob) = contacts(&house);
+    let fixture = E2eFixture::new();
+    let (ada, mut bob) = contacts(&fixture);
     ada.machine.knows(&format!("ada/{}@desk", bob.guest()));
     bob.spine.kill();
 
@@ -504,15 +505,15 @@ fn send_says_that_a_message_is_queued_while_the_other_spine_is_down() {
 #[test]
 fn a_spine_that_lost_its_database_gets_the_card_again() {
     for link in ["auto", "poll"] {
-        let house = E2eFixture::new();
-        let (ada, mut bob) = contacts(&house);
+        let fixture = E2eFixture::new();
+        let (ada, mut bob) = contacts(&fixture);
         bob.tau(&["set", "link", link]);
         ada.tau(&["send", &bob.address, "Before"]);
         bob.hears("Before");
 
         bob.spine.kill();
         for name in ["bob.db", "bob.db-wal"] {
-            fs::remove_file(house.path().join(name)).unwrap();
+            fs::remove_file(fixture.path().join(name)).unwrap();
         }
         bob.spine.restart().unwrap();
         wait("the card", || {

@@ -33,9 +33,9 @@ pub(crate) fn play(terminal: &mut PtyProcess, steps: &[(&str, &str)]) -> String 
 
 #[test]
 fn a_request_arrives_is_approved_and_the_task_runs() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "desk");
-    let bob = house.stranger(&alice, "bob", "laptop");
+    let fixture = E2eFixture::new();
+    let alice = fixture.founder("alice", "desk");
+    let bob = fixture.stranger(&alice, "bob", "laptop");
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
@@ -84,7 +84,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
 
 #[test]
 fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     bob.knows("alice/api@laptop");
@@ -114,8 +114,8 @@ fn a_chat_is_read_answered_and_searched_and_agents_mail_stays_unread() {
 
 #[test]
 fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
-    let mut house = E2eFixture::new();
-    let mut alice = house.founder("alice", "desk");
+    let mut fixture = E2eFixture::new();
+    let mut alice = fixture.founder("alice", "desk");
     let _api = alice.agent("api");
     let mut ui = open(&alice);
     play(&mut ui, &[("", "online"), ("2", "SEES MAIL"), ("i", "To api")]);
@@ -126,7 +126,7 @@ fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
     // Send at once, before the interface has seen that the daemon is back.
     play(&mut ui, &[("\r", "Sent: delivered"), ("", "online")]);
     assert_eq!(api.texts(), ["Still there?"]);
-    house.relay.stop().unwrap();
+    fixture.relay.stop().unwrap();
     play(&mut ui, &[("", "relay away")]);
     ui.resize(120, 30).unwrap();
     ui.until("a wider frame", |screen| screen.lines().any(|row| row.chars().count() == 120))
@@ -135,8 +135,8 @@ fn the_interface_outlives_the_daemon_and_the_relay_and_keeps_unsent_text() {
 
 #[test]
 fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "desk");
+    let fixture = E2eFixture::new();
+    let alice = fixture.founder("alice", "desk");
     for (args, ready) in [(&["ui"][..], "Nothing needs you"), (&["chat", "me", "--follow"], "> ")] {
         for signal in
             [Some(Signal::TERM), Some(Signal::INT), Some(Signal::HUP), Some(Signal::QUIT), None]
@@ -157,8 +157,8 @@ fn the_terminal_is_restored_after_each_signal_and_ctrl_c() {
 
 #[test]
 fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "desk");
+    let fixture = E2eFixture::new();
+    let alice = fixture.founder("alice", "desk");
     for (args, ready, keys, shown) in [
         (&["ui"][..], "Nothing needs you", "?", "Any key"),
         (&["chat", "me", "--follow"], ">", "typed", "> typed"),
@@ -191,8 +191,8 @@ fn keys_work_after_a_suspension_and_a_closed_terminal_ends_the_program() {
 
 #[test]
 fn an_agents_question_is_answered_found_once_and_a_draft_survives() {
-    let house = E2eFixture::new();
-    let alice = house.founder("alice", "desk");
+    let fixture = E2eFixture::new();
+    let alice = fixture.founder("alice", "desk");
     let mut api = alice.agent("api");
     let mut ui = open(&alice);
     alice.ok(&["inbox"]);
@@ -252,8 +252,8 @@ fn the_demo_scene_starts_its_own_script_and_not_the_persons_harness() {
     play(&mut ui, &[("", "Why no cache?"), ("2", "REPORT"), ("n", ""), ("Again\r", "")]);
     ui.until("a second report", |screen| screen.matches("shop  to review").count() == 2).unwrap();
 
-    let scene = std::fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
-    std::fs::remove_file(scene.join("bin/codex")).unwrap();
+    let fixture = std::fs::read_dir(folder.path()).unwrap().next().unwrap().unwrap().path();
+    std::fs::remove_file(fixture.join("bin/codex")).unwrap();
     play(&mut ui, &[("n", ""), ("Without the script\r", "was not found")]);
 
     ui.signal(Signal::TERM).unwrap();
@@ -323,9 +323,9 @@ fn the_demo_scene_reacts_and_leaves_nothing() {
 
 #[test]
 fn watch_prints_changes_without_their_text_across_a_restart() {
-    let house = E2eFixture::new();
-    let mut alice = house.founder("alice", "desk");
-    let bob = house.stranger(&alice, "bob", "laptop");
+    let fixture = E2eFixture::new();
+    let mut alice = fixture.founder("alice", "desk");
+    let bob = fixture.stranger(&alice, "bob", "laptop");
     let mut api = alice.agent("api");
     let mut web = bob.agent("web");
     bob.knows("alice/api@desk");
@@ -353,7 +353,7 @@ fn watch_prints_changes_without_their_text_across_a_restart() {
 
 #[test]
 fn allow_describes_a_message_for_the_person_and_the_limit_of_always() {
-    let (_house, alice, bob) = E2eFixture::strangers();
+    let (_fixture, alice, bob) = E2eFixture::strangers();
     let typed = |device: &E2eDevice, args: &[&str]| {
         PtyProcess::start(command(device.home(), args), 200, 40).unwrap()
     };

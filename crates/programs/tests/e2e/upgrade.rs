@@ -18,7 +18,7 @@ fn pretend(machine: &mut E2eDevice, release: &str) {
 
 #[test]
 fn client_of_another_version_gives_one_upgrade_step_that_loses_no_data() {
-    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     pretend(&mut alice, OLD);
     alice.connected();
     let mut desk = bob.terminal("desk");
@@ -53,7 +53,7 @@ fn client_of_another_version_gives_one_upgrade_step_that_loses_no_data() {
 
 #[test]
 fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
-    let (_house, mut alice) = E2eFixture::alice_alone();
+    let (_fixture, mut alice) = E2eFixture::alice_alone();
     alice.ok(&["spawn", "--name", "w", "--", "tail", "-f", "/dev/null"]);
     pretend(&mut alice, "9.9.9");
     let mut terminal = alice.terminal("other");
@@ -64,7 +64,7 @@ fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
 
 #[test]
 fn downgrade_to_the_previous_version_keeps_the_mail() {
-    let (_house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let mut desk = bob.agent("desk");
     for release in ["9.9.9", OLD, "9.9.9"] {
         pretend(&mut alice, release);

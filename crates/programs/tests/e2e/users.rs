@@ -20,12 +20,12 @@ use crate::harness::{E2eFixture, OutputExt as _, executable, run};
 const OTHER: u32 = 412_345;
 
 /// Puts the executable where every user can run it. Returns `None` unless running as root.
-fn public(house: &E2eFixture) -> Option<PathBuf> {
+fn public(fixture: &E2eFixture) -> Option<PathBuf> {
     if !rustix::process::geteuid().is_root() {
         return None;
     }
-    set_mode(house.path(), 0o711);
-    let copy = house.path().join("messaging-for-all");
+    set_mode(fixture.path(), 0o711);
+    let copy = fixture.path().join("messaging-for-all");
     fs::copy(executable(), &copy).unwrap();
     set_mode(&copy, 0o755);
     Some(copy)
@@ -36,8 +36,8 @@ fn set_mode(path: &Path, mode: u32) {
 }
 
 /// A folder of the other user's.
-fn own_folder(house: &E2eFixture, name: &str) -> PathBuf {
-    let folder = house.path().join(name);
+fn own_folder(fixture: &E2eFixture, name: &str) -> PathBuf {
+    let folder = fixture.path().join(name);
     fs::create_dir(&folder).unwrap();
     set_mode(&folder, 0o700);
     chown(&folder, Some(OTHER), Some(OTHER)).unwrap();
@@ -46,8 +46,8 @@ fn own_folder(house: &E2eFixture, name: &str) -> PathBuf {
 
 #[test]
 fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
-    let (house, mut alice) = E2eFixture::alice_alone();
-    let Some(program) = public(&house) else {
+    let (fixture, mut alice) = E2eFixture::alice_alone();
+    let Some(program) = public(&fixture) else {
         crate::harness::skip("only root can be another user");
         return;
     };
@@ -59,7 +59,7 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
     fs::write(&path, config.to_string()).unwrap();
     alice.start();
 
-    let user = own_folder(&house, "other");
+    let user = own_folder(&fixture, "other");
     let as_other = |name: &str, group: u32| -> Command {
         let mut command = TestChildProcess::command(&program, name);
         command.uid(OTHER).gid(group).current_dir("/").env("HOME", &user);
@@ -87,13 +87,13 @@ fn a_user_of_the_group_has_an_agent_there_and_nothing_else() {
 
 #[test]
 fn a_client_in_a_sandbox_says_so_and_starts_no_second_daemon() {
-    let house = E2eFixture::new();
-    let Some(program) = public(&house) else {
+    let fixture = E2eFixture::new();
+    let Some(program) = public(&fixture) else {
         crate::harness::skip("only root can be another user");
         return;
     };
 
-    let home = own_folder(&house, "home");
+    let home = own_folder(&fixture, "home");
     let on = |args: &[&str]| -> CommandOutput {
         let mut command = TestChildProcess::command(&program, "messaging");
         command.uid(OTHER).gid(OTHER).current_dir("/").env("HOME", &home);

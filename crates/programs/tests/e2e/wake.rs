@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use super::harness::{E2eDevice, E2eFixture, wait};
 
 /// Starts Bob's device in Alice's team, configured to find an OpenCode service under `state`.
-fn bobs(house: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDevice {
+fn bobs(fixture: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDevice {
     let bob = E2eDevice::with(
-        &house.path().join("bob-desk"),
+        &fixture.path().join("bob-desk"),
         &[("XDG_STATE_HOME", state.to_str().unwrap().to_owned())],
     );
     let ticket = alice.ok(&["team", "invite", "bob"]);
@@ -22,12 +22,12 @@ fn bobs(house: &E2eFixture, alice: &E2eDevice, state: &std::path::Path) -> E2eDe
 
 #[test]
 fn wake_service_is_called_only_for_approved_mail() {
-    let house = E2eFixture::new();
-    let state = house.path().join("state");
+    let fixture = E2eFixture::new();
+    let state = fixture.path().join("state");
     let service = MockOpenCodeService::start(&state, Some("pa55")).unwrap();
-    let elsewhere = MockOpenCodeService::start(&house.path().join("other"), None).unwrap();
-    let alice = house.founder("alice", "laptop");
-    let mut bob = bobs(&house, &alice, &state);
+    let elsewhere = MockOpenCodeService::start(&fixture.path().join("other"), None).unwrap();
+    let alice = fixture.founder("alice", "laptop");
+    let mut bob = bobs(&fixture, &alice, &state);
     let host = service.host("ses_1");
     let words = json!({"agent": "opencode", "name": "web", "tier": "push", "host": host});
     drop(bob.registered(words));
@@ -106,10 +106,10 @@ fn wake_service_is_called_only_for_approved_mail() {
 
 #[test]
 fn a_command_of_the_person_is_run_for_an_agent_that_went_away() {
-    let (house, alice, mut bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
 
-    let script = house.path().join("wake");
-    let told = house.path().join("told");
+    let script = fixture.path().join("wake");
+    let told = fixture.path().join("told");
     let text = format!("#!/bin/sh\ncat >> '{}'\necho noise\nexit 3\n", told.display());
     fs::write(&script, text).unwrap();
     fs::set_permissions(&script, fs::Permissions::from_mode(0o700)).unwrap();

@@ -12,14 +12,14 @@ use crate::harness::{E2eDevice, E2eFixture, wait};
 
 /// Starts an MCP server with `--workers` and a mock `codex`, which prints its prompt, or waits if
 /// the prompt says so.
-fn lead(house: &E2eFixture, machine: &E2eDevice) -> TestMcpAgent {
-    let folder = house.path().join("project");
+fn lead(fixture: &E2eFixture, machine: &E2eDevice) -> TestMcpAgent {
+    let folder = fixture.path().join("project");
     std::fs::create_dir(&folder).unwrap();
     let script = "#!/bin/sh\nread -r _heading\nread -r prompt\necho \"<system>$1 $prompt\"\ncase $prompt in wait*) exec tail -f /dev/null;; big*) seq 9999;; esac\n";
     std::fs::write(folder.join("codex"), script).unwrap();
     std::fs::set_permissions(folder.join("codex"), std::fs::Permissions::from_mode(0o755)).unwrap();
     std::os::unix::fs::symlink("..", folder.join("up")).unwrap();
-    let mut command = Command::new(program(house.path(), "messaging-mcp"));
+    let mut command = Command::new(program(fixture.path(), "messaging-mcp"));
     command
         .args(["--name", "lead", "--workers", "--home"])
         .arg(machine.home())
@@ -30,8 +30,8 @@ fn lead(house: &E2eFixture, machine: &E2eDevice) -> TestMcpAgent {
 
 #[test]
 fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let mut lead = lead(&house, &alice);
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let mut lead = lead(&fixture, &alice);
 
     for cwd in ["..", "/", "up"] {
         let outside = json!({"harness": "codex", "prompt": "x", "cwd": cwd});
@@ -79,8 +79,8 @@ fn an_agent_starts_broadcasts_to_peeks_at_and_stops_its_workers() {
 
 #[test]
 fn several_long_results_fit_one_answer_and_the_tools_need_their_flag() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let mut lead = lead(&house, &alice);
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let mut lead = lead(&fixture, &alice);
     let names = ["a", "b", "c"];
     for name in names {
         lead.call("spawn", json!({"harness": "codex", "prompt": "big", "name": name}));
@@ -90,7 +90,7 @@ fn several_long_results_fit_one_answer_and_the_tools_need_their_flag() {
     for at in 0..3 {
         assert!(waited["workers"][at]["result"]["output"].as_str().unwrap().contains("\n9999\n"));
     }
-    let mut plain = TestMcpAgent::start(&house, &alice, "plain");
+    let mut plain = TestMcpAgent::start(&fixture, &alice, "plain");
     assert_eq!(plain.ask("tools/list", json!({}))["result"]["tools"].as_array().unwrap().len(), 8);
     assert_eq!(lead.ask("tools/list", json!({}))["result"]["tools"].as_array().unwrap().len(), 11);
     let call = json!({"name": "messaging_spawn", "arguments": {"harness": "codex", "prompt": "x"}});

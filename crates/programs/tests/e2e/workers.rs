@@ -58,7 +58,7 @@ pub(crate) fn lives(pid: u32) -> bool {
 
 #[test]
 fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     alice.ok(&["channel", "create", "ops", "bob"]);
     let post = "$M send '#ops' hello";
     let nested = |options| format!("$M spawn {options} --wait -- $M send '#ops' hello");
@@ -79,7 +79,7 @@ fn a_worker_posts_to_a_channel_only_as_the_persons_command_or_if_it_was_given() 
 
 #[test]
 fn each_way_of_ending_gives_its_result_and_task_state() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     for (options, script, reason, exit, state) in [
         (&[][..], "echo out; echo err >&2", "exited", json!(0), "COMPLETED"),
         (&[], "echo out; echo err >&2; exit 3", "exited", json!(3), "FAILED"),
@@ -106,7 +106,7 @@ fn each_way_of_ending_gives_its_result_and_task_state() {
 
 #[test]
 fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let script = r#"until "$M" inbox --json | grep steerKey; do :; done
         "$M" send me/cli "Working on it." && "$M" grant block alice --yes 2>&1"#;
     let worker = started(&alice, &["--name", "w"], script);
@@ -124,7 +124,7 @@ fn a_worker_is_steered_speaks_as_itself_and_cannot_act_as_the_person() {
 
 #[test]
 fn bad_requests_are_refused_and_create_nothing() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let first = started(&alice, &["--name", "w", "--key", "k"], FOR_EVER);
     assert_eq!(started(&alice, &["--key", "k"], FOR_EVER)["task"], first["task"]);
     assert_eq!(alice.fails(&["spawn", "--", "no-such-program"]), failure(6, "not_found"));
@@ -145,7 +145,7 @@ fn bad_requests_are_refused_and_create_nothing() {
 
 #[test]
 fn a_repeated_key_gives_its_own_worker() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let once = ["--name", "w", "--wait", "--group", "a", "b,c", "--key", "k"];
     started(&alice, &once, "echo one");
     started(&alice, &once[..3], "echo two");
@@ -157,8 +157,8 @@ fn a_repeated_key_gives_its_own_worker() {
 
 #[test]
 fn spawn_fails_for_a_program_that_cannot_run_however_it_gets_its_input() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let script = house.path().join("claude");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let script = fixture.path().join("claude");
     std::fs::write(&script, "#!/bin/sh\r\ntrue\r\n").unwrap();
     std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
 
@@ -169,7 +169,7 @@ fn spawn_fails_for_a_program_that_cannot_run_however_it_gets_its_input() {
         ("acp", &["--acp", "Say hello", "--", "claude"]),
     ] {
         let mut spawn = command(alice.home(), &[&["spawn", "--name", name], arguments].concat());
-        spawn.env("PATH", house.path()).env("HOME", house.path());
+        spawn.env("PATH", fixture.path()).env("HOME", fixture.path());
         let ran = run(spawn, b"");
 
         assert_eq!(ran.failure(), failure(6, "not_found"), "{name}: {ran:?}");
@@ -182,9 +182,9 @@ fn spawn_fails_for_a_program_that_cannot_run_however_it_gets_its_input() {
 
 #[test]
 fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tree() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let script = house.path().join("fork.sh");
-    let log = house.path().join("log");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let script = fixture.path().join("fork.sh");
+    let log = fixture.path().join("log");
     let text = format!(
         "while why=$(\"$M\" spawn -- sh \"$0\" 2>&1); do :; done; echo \"${{why%%:*}}\" >>{}; {FOR_EVER}",
         log.display()
@@ -213,7 +213,7 @@ fn a_worker_that_spawns_in_a_loop_meets_the_limits_and_a_stop_ends_the_whole_tre
 
 #[test]
 fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let token = messaging_core::secrets::testing::table()
         .into_iter()
         .find(|row| row.0.as_str() == "npm_token");
@@ -237,10 +237,10 @@ fn endless_output_is_cut_and_leftover_processes_and_files_are_not_kept() {
 #[cfg(target_os = "linux")]
 #[test]
 fn every_descendant_ends_however_it_has_left_its_parent() {
-    let (house, alice) = E2eFixture::alice_alone();
+    let (fixture, alice) = E2eFixture::alice_alone();
 
     for ending in ["exit", "stop", "limit", "lost"] {
-        let marker = house.path().join(ending);
+        let marker = fixture.path().join(ending);
         std::fs::write(&marker, "").unwrap();
         let tail = format!("tail -f {}", marker.display());
         let mut escapes = vec![
@@ -275,7 +275,7 @@ fn every_descendant_ends_however_it_has_left_its_parent() {
 
 #[test]
 fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let script =
         r#"echo warned >&2; until "$M" inbox --json | grep -q steerKey; do :; done; seq 20000"#;
     let worker = started(&alice, &["--name", "w"], script);
@@ -295,7 +295,7 @@ fn a_long_report_is_kept_whole_and_the_log_is_followed_to_its_end() {
 
 #[test]
 fn a_report_past_the_limit_keeps_its_end_and_its_task_says_so() {
-    let (_house, alice) = E2eFixture::alice_alone();
+    let (_fixture, alice) = E2eFixture::alice_alone();
     let worker = started(&alice, &["--name", "w"], "seq 40000");
     assert_eq!(result(&alice, "w")["cut"], true);
 
@@ -307,14 +307,14 @@ fn a_report_past_the_limit_keeps_its_end_and_its_task_says_so() {
 #[test]
 fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_process() {
     let rounds = std::env::var("WORKER_KILLS").map_or(6, |rounds| rounds.parse().unwrap());
-    let (house, mut alice) = E2eFixture::alice_alone();
+    let (fixture, mut alice) = E2eFixture::alice_alone();
     let mut rng = SeededRandom::new(26);
     let key = "the-key-of-a-watching-terminal";
     let mut ended = 0;
 
     for round in 0..rounds {
         let name = format!("w{round}");
-        let marker = house.path().join(format!("marker{round}"));
+        let marker = fixture.path().join(format!("marker{round}"));
         std::fs::write(&marker, "").unwrap();
         // The command starts a background child, then exits after a short loop, so the kill may
         // come before or after its exit.
@@ -385,7 +385,7 @@ fn killing_the_worker_the_keeper_or_the_daemon_gives_one_result_and_leaves_no_pr
 
 #[test]
 fn a_lost_worker_is_listed_until_it_is_cleaned_and_no_message_restarts_a_command() {
-    let (_house, alice, _bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, _bob) = E2eFixture::alice_and_bob();
     let worker = started(&alice, &["--name", "w"], FOR_EVER);
     signal(&worker["keeperPid"], Signal::KILL);
     assert_eq!(result(&alice, "w")["reason"], "lost");

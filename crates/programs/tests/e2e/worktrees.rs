@@ -25,22 +25,22 @@ use crate::workers::{lives, pid, signal};
 struct WorktreeE2eFixture {
     alice: E2eDevice,
     folder: PathBuf,
-    house: E2eFixture,
+    fixture: E2eFixture,
 }
 
 impl WorktreeE2eFixture {
     fn new() -> Self {
-        let house = E2eFixture::new();
-        let folder = house.path().canonicalize().unwrap().join("the shop");
+        let fixture = E2eFixture::new();
+        let folder = fixture.path().canonicalize().unwrap().join("the shop");
         std::fs::create_dir(&folder).unwrap();
-        let shop = Self { alice: house.founder("alice", "laptop"), folder, house };
+        let shop = Self { alice: fixture.founder("alice", "laptop"), folder, fixture };
         shop.sh("git config --global user.name a; git config --global user.email a@example.org
             git init -qb main; echo one > a; git add a; git commit -qm first");
         shop
     }
 
     fn here(&self, mut command: Command) -> Command {
-        command.current_dir(&self.folder).env("HOME", self.house.path()).env("M", executable());
+        command.current_dir(&self.folder).env("HOME", self.fixture.path()).env("M", executable());
         command
             .env("SHOP", &self.folder)
             .env("TREES", self.folder.with_extension("messaging-worktrees"));
@@ -198,7 +198,7 @@ fn keeper_exits_when_its_home_is_deleted_or_emptied() {
             assert!(processes.into_iter().all(lives));
 
             shop.alice.kill();
-            std::fs::rename(shop.alice.home(), shop.house.path().join("trash")).unwrap();
+            std::fs::rename(shop.alice.home(), shop.fixture.path().join("trash")).unwrap();
             if is_emptied {
                 std::fs::create_dir_all(shop.alice.home()).unwrap();
             }
@@ -212,7 +212,7 @@ fn the_interface_starts_a_worker_shows_its_output_and_merges_its_work() {
     let shop = WorktreeE2eFixture::new();
     shop.sh(r"mkdir ~/bin; mkfifo ~/gate; printf '#!/bin/sh\nsed -n 2p | tee b; cat ~/gate\n' > ~/bin/claude; chmod +x ~/bin/claude");
     let mut ui = shop.command(&["ui"]);
-    ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
+    ui.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.fixture.path().display()));
     let mut ui = PtyProcess::start(ui, 160, 50).unwrap();
 
     play(
@@ -454,7 +454,7 @@ fn diff_matches_the_merge_and_an_interrupted_merge_still_finishes() {
     shop.work("w", "true");
     let name = first["branch"].as_str().unwrap().strip_prefix("worker-").unwrap();
     std::fs::write(
-        shop.house.path().join("patch"),
+        shop.fixture.path().join("patch"),
         shop.sh(&format!(
             "git switch -q main; \"$M\" --home {} workers diff {name}",
             shop.alice.home().display()
@@ -471,7 +471,7 @@ fn diff_matches_the_merge_and_an_interrupted_merge_still_finishes() {
              && cat ~/gate > /dev/null; cat'");
     let mut merge =
         shop.command(&["workers", "merge", name, "--yes"]).process_group(0).spawn().unwrap();
-    let gate = std::fs::File::options().write(true).open(shop.house.path().join("gate")).unwrap();
+    let gate = std::fs::File::options().write(true).open(shop.fixture.path().join("gate")).unwrap();
     kill_process_group(Pid::from_child(&merge), Signal::INT).unwrap();
     drop(gate);
     merge.wait().unwrap();
@@ -532,7 +532,7 @@ fn a_creation_that_fails_or_is_stopped_leaves_nothing() {
     assert_eq!(shop.ended("w")["branch"], Value::Null);
     shop.assert_nothing_is_left();
 
-    let marker = shop.house.path().join("smudging");
+    let marker = shop.fixture.path().join("smudging");
     shop.sh(&format!("git config filter.f.smudge 'touch {0}; tail -f {0}'", marker.display()));
     for how in ["stop", "interrupt", "lost"] {
         let mut spawn = shop.spawning("w", "true").stderr(Stdio::null()).spawn().unwrap();

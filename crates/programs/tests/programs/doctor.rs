@@ -189,13 +189,13 @@ fn doctor_and_status_report_a_daemon_with_a_damaged_database() {
 fn doctor_reports_a_damaged_database_and_a_non_database_file() {
     let home = private_home();
     let store = home.path().join("messaging.db");
-    let says = |code: &str| {
+    let has_code = |code: &str| {
         let check = found(&on(home.path(), &["doctor", "--json"]), "store");
         assert_eq!((&check["state"], &check["code"]), (&json!("fail"), &json!(code)), "{check}");
     };
     std::fs::write(&store, "something else, and longer than a header of a database would be here")
         .unwrap();
-    says("store_refused");
+    has_code("store_refused");
     std::fs::remove_file(&store).unwrap();
     assert_eq!(on(home.path(), &["daemon", "start"]).status, 0);
     assert_eq!(on(home.path(), &["daemon", "stop"]).status, 0);
@@ -203,7 +203,7 @@ fn doctor_reports_a_damaged_database_and_a_non_database_file() {
     // Corrupt everything after the first page, which identifies the file type.
     bytes[8_192..].fill(0x5a);
     std::fs::write(&store, bytes).unwrap();
-    says("store_damaged");
+    has_code("store_damaged");
 }
 
 /// A user with a project, and with every program on PATH.

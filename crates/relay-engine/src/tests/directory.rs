@@ -81,8 +81,8 @@ impl MockDirectoryServices {
         }
     }
 
-    fn run(&mut self, errand: RelayBackgroundJob) -> BackgroundJobResult {
-        match errand {
+    fn run(&mut self, job: RelayBackgroundJob) -> BackgroundJobResult {
+        match job {
             RelayBackgroundJob::Keys(document) => {
                 self.fetched.push(document);
                 let archive = self.issuer.archive();
@@ -206,15 +206,15 @@ impl RelayEngineFixture {
         rig
     }
 
-    pub(super) fn run(&mut self, errands: Vec<RelayBackgroundJob>) {
+    pub(super) fn run(&mut self, jobs: Vec<RelayBackgroundJob>) {
         let outside = self.outside.as_mut().expect("a relay of teams needs nobody");
         if let Some(held) = &mut outside.held {
-            held.extend(errands);
+            held.extend(jobs);
             return;
         }
-        for errand in errands {
+        for job in jobs {
             let outside = self.outside.as_mut().unwrap();
-            let answer = outside.run(errand);
+            let answer = outside.run(job);
             self.turn(vec![RelayInput::Answer(answer)]);
         }
     }

@@ -8,7 +8,7 @@ use messaging_core::testing::SeededRandom as Seeded;
 use messaging_store::{FaultPlan, InjectedStoreFault, StoreError, StoreFaultMode};
 use proptest::prelude::*;
 
-const WAYS: [StoreFaultMode; 3] =
+const FAULT_MODES: [StoreFaultMode; 3] =
     [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost, StoreFaultMode::EndsTransaction];
 
 /// Alice and Bob are connected.
@@ -60,7 +60,7 @@ fn a_write_that_fails_alone_is_refused_alone() {
 
 #[test]
 fn a_send_that_made_room_and_then_failed_is_counted_right() {
-    for (step, how) in (0..5).flat_map(|step| WAYS.map(|how| (step, how))) {
+    for (step, how) in (0..5).flat_map(|step| FAULT_MODES.map(|how| (step, how))) {
         let mut rig = RelayEngineFixture::with(|config| config.limits.queue_per_sender = 1);
         let team = rig.team();
         let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -87,7 +87,7 @@ fn a_send_that_made_room_and_then_failed_is_counted_right() {
 
 #[test]
 fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
-    for how in WAYS {
+    for how in FAULT_MODES {
         let (mut rig, team, a, b) = pair();
         let TestTeamRoster { alice, bob, .. } = team.clone();
         let envs: Vec<Value> = (0..2).map(|_| rig.mail(&team, &alice, &bob)).collect();
@@ -122,7 +122,7 @@ fn a_failed_commit_refuses_every_send_in_it_and_nothing_of_it_is_seen() {
 
 #[test]
 fn failed_ack_keeps_its_delivery_in_flight_and_its_rate_limit_exemption() {
-    for how in WAYS {
+    for how in FAULT_MODES {
         let mut rig = RelayEngineFixture::with(|config| config.limits.frames_per_minute = 2);
         let team = rig.team();
         let TestTeamRoster { alice, bob, .. } = team.clone();
@@ -181,7 +181,7 @@ fn a_failed_append_changes_nothing_and_nobody_hears_of_it() {
     assert_eq!(rig.append(a, "x", &entry)[0]["t"], "roster.ok");
     let steps = rig.relay.write_step_count();
     assert_eq!(steps, 5, "two writes for the entry, one each for queue and presence, one commit");
-    for how in WAYS {
+    for how in FAULT_MODES {
         for step in 0..steps {
             let (mut rig, team, [a, b, c], entry) = removal();
             rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Io));
@@ -216,7 +216,7 @@ fn a_removal_whose_commit_was_applied_but_reported_lost_holds_at_once() {
 
 #[test]
 fn failed_genesis_creates_no_team() {
-    for how in WAYS {
+    for how in FAULT_MODES {
         let mut rig = RelayEngineFixture::new();
         let peer = alice();
         let entry =
@@ -235,7 +235,7 @@ fn failed_genesis_creates_no_team() {
 
 #[test]
 fn presence_that_failed_to_store_is_not_broadcast() {
-    for how in WAYS {
+    for how in FAULT_MODES {
         for step in 0..2 {
             let (mut rig, team, a, b) = pair();
             let alice = team.alice.clone();
@@ -492,7 +492,7 @@ fn relay_survives_a_failure_at_each_step_of_a_run() {
     assert!(steps > 20, "{steps}");
     plain.finish();
     for step in 0..steps {
-        for how in WAYS {
+        for how in FAULT_MODES {
             for crash in [false, true] {
                 let mut run = RelayFaultTestRun::new();
                 run.rig.relay.set_faults(FaultPlan::nth(step, how, StoreError::Io));
@@ -521,7 +521,7 @@ proptest! {
         let mut run = RelayFaultTestRun::new();
         let mut plan = FaultPlan::none();
         for (from, length, how) in faults {
-            plan = plan.with_fault(InjectedStoreFault { from, until: from + length, how: WAYS[how], error: StoreError::Io });
+            plan = plan.with_fault(InjectedStoreFault { from, until: from + length, how: FAULT_MODES[how], error: StoreError::Io });
         }
         run.rig.relay.set_faults(plan);
         let mut rng = Seeded::new(seed);

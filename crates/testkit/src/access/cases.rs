@@ -2,8 +2,8 @@
 //!
 //! A case does not say what should happen. The oracle does.
 
+use super::endpoint::{ALICE, CLEO, DESK, Endpoint, Flow, LAPTOP, MessageKind};
 use super::oracle::{Limit, Scope};
-use super::party::{ALICE, CLEO, DESK, Flow, LAPTOP, MessageKind, Party};
 use crate::rng::SimRng;
 
 /// Any run of this many consecutive seeds plays every case.
@@ -44,31 +44,31 @@ pub(super) const EXTRA_LIMITS: [Limit; 9] = [
     Limit::AskNo,
     Limit::NoAgentMail,
     Limit::Blocked,
-    Limit::Unlisted(Party::Shop),
-    Limit::Unlisted(Party::Lead),
+    Limit::Unlisted(Endpoint::Shop),
+    Limit::Unlisted(Endpoint::Lead),
     Limit::OnlyIn,
     Limit::OnlyOut,
 ];
 
 /// Returns a seed's share of the cases in random order. A removal from the team is last, because it cannot be undone.
-pub(super) fn for_seed(seed: u64, dice: &mut SimRng) -> Vec<Case> {
+pub(super) fn for_seed(seed: u64, rng: &mut SimRng) -> Vec<Case> {
     let numbered = (0..SEEDS_FOR_ALL_CASES).cycle().zip(all());
     let mut cases: Vec<_> = numbered
         .filter(|(share, _)| *share == seed % SEEDS_FOR_ALL_CASES)
         .map(|(_, case)| case)
         .collect();
-    cases.sort_by_cached_key(|case| (case.limit == Limit::OffTeam, dice.roll()));
+    cases.sort_by_cached_key(|case| (case.limit == Limit::OffTeam, rng.roll()));
     cases
 }
 
 /// Returns any case that can be undone.
-pub(super) fn random(dice: &mut SimRng) -> Option<Case> {
-    dice.pick(&all()).copied().filter(|case| case.limit != Limit::OffTeam)
+pub(super) fn random(rng: &mut SimRng) -> Option<Case> {
+    rng.pick(&all()).copied().filter(|case| case.limit != Limit::OffTeam)
 }
 
 #[rustfmt::skip]
 fn all() -> Vec<Case> {
-    use {Limit::*, MessageKind::*, Party::*, Place::*};
+    use {Limit::*, MessageKind::*, Endpoint::*, Place::*};
 
     let mut cases = Vec::new();
     let mut add = |from, kind, to, places: &[Place], limits: &[Limit]| {

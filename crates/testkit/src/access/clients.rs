@@ -5,8 +5,8 @@ use messaging_daemon_engine::{
 };
 use serde_json::{Value, json};
 
+use super::endpoint::{ALICE, CLEO, DESK, DEVICES, Endpoint};
 use super::oracle::Limit;
-use super::party::{ALICE, CLEO, DESK, DEVICES, Party};
 use super::{AccessSim, markers};
 use crate::network::SimLinkLatency;
 use crate::world::{RELAY_URL, SimObservation, SimProcessId, TappedOutput};
@@ -23,7 +23,7 @@ impl AccessSim {
         let mut team = Value::Null;
         for (person, label) in DEVICES {
             let device = self.world.add_machine(0);
-            let owner = Party::Person(device);
+            let owner = Endpoint::Person(device);
             self.world.network_mut().set_quality(device, SimLinkLatency { delay: 1, worst: 5 });
             self.world.configure(device, &json!({"identity": {"rotateEncDays": 0}}));
             self.world.start(SimProcessId::Daemon(device), 0);
@@ -38,7 +38,7 @@ impl AccessSim {
             } else {
                 let mut member = self.must(owner, "team.pair", params);
                 member.as_object_mut().and_then(|fields| fields.remove("card"));
-                self.must(Party::Person(CLEO), "team.add", member);
+                self.must(Endpoint::Person(CLEO), "team.add", member);
                 self.must(owner, "team.claim", json!({}));
             }
             self.advance(SETTLE);
@@ -48,7 +48,7 @@ impl AccessSim {
         self.world.start_tap();
         for (device, person) in [(ALICE, "bob"), (CLEO, "alice"), (DESK, "cleo")] {
             self.must(
-                Party::Person(device),
+                Endpoint::Person(device),
                 "grant.set",
                 json!({"subject": {"person": person}, "ask": "open"}),
             );
@@ -61,40 +61,42 @@ impl AccessSim {
     }
 
     /// Creates a session, and those above it, unless it exists.
-    pub(super) fn create(&mut self, party: Party) {
-        if self.clients.contains_key(&party) {
+    pub(super) fn create(&mut self, endpoint: Endpoint) {
+        if self.clients.contains_key(&endpoint) {
             return;
         }
 
-        if let Some(parent) = party.parent() {
+        if let Some(parent) = endpoint.parent() {
             self.create(parent);
-            if party.is_worker() {
-                let params = spawn_params(&party.name());
+            if endpoint.is_worker() {
+                let params = spawn_params(&endpoint.name());
                 self.must(parent, "worker.spawn", params.clone());
                 self.must(
-                    Party::Person(DESK),
+                    Endpoint::Person(DESK),
                     "worker.start",
                     json!({"keeperKey": params["keeperKey"]}),
                 );
             }
         }
-        match party {
-            Party::Share => self.configure(Limit::OffShare),
-            Party::Offer => self.configure(Limit::OffOffer),
+        match endpoint {
+            Endpoint::Share => self.configure(Limit::OffShare),
+            Endpoint::Offer => self.configure(Limit::OffOffer),
             _ => {}
         }
-        self.connect(party);
+        self.connect(endpoint);
         self.advance(ANNOUNCE);
     }
 
-    pub(super) fn connect(&mut self, party: Party) {
-        let (tier, agent) = match party {
-            Party::Person(_) | Party::Terminal | Party::Guest => (SocketTier::Admin, "cli"),
-            Party::Offer => (SocketTier::Admin, "offer"),
+    pub(super) fn connect(&mut self, endpoint: Endpoint) {
+        let (tier, agent) = match endpoint {
+            Endpoint::Person(_) | Endpoint::Terminal | Endpoint::Guest => {
+                (SocketTier::Admin, "cli")
+            }
+            Endpoint::Offer => (SocketTier::Admin, "offer"),
             _ => (SocketTier::Agent, "codex"),
         };
-        let service = (party == Party::Offer).then_some(SupervisedService::Offers);
-        let is_typed = matches!(party, Party::Person(_));
+        let service = (endpoint == Endpoint::Offer).then_some(SupervisedService::Offers);
+        let is_typed = matches!(endpoint, Endpoint::Person(_));
         let host = is_typed.then_some(ProcessId { pid: 2, start: 1 });
         let lineage = ClientProcessAncestry {
             has_terminal: is_typed,
@@ -103,25 +105,27 @@ impl AccessSim {
             service,
             ..Default::default()
         };
-        let client = self.world.connect_as(party.device(), tier, lineage);
-        self.clients.extend(client.map(|client| (party, client)));
+        let client = self.world.connect_as(endpoint.device(), tier, lineage);
+        self.clients.extend(client.map(|client| (endpoint, client)));
 
         let mut params =
-            json!({"agent": agent, "name": party.name(), "tier": "push", "features": ["tasks"]});
-        if party == Party::Child {
-            params["parent"] = Party::Lead.key().into();
+            json!({"agent": agent, "name": endpoint.name(), "tier": "push", "features": ["tasks"]});
+        if endpoint == Endpoint::Child {
+            params["parent"] = Endpoint::Lead.key().into();
         }
-        match party {
-            Party::Person(_) | Party::Share => return,
-            Party::Guest => self.must(party, "guest.register", json!({"name": party.name()})),
-            _ => self.must(party, "session.register", params),
+        match endpoint {
+            Endpoint::Person(_) | Endpoint::Share => return,
+            Endpoint::Guest => {
+                self.must(endpoint, "guest.register", json!({"name": endpoint.name()}))
+            }
+            _ => self.must(endpoint, "session.register", params),
         };
-        self.must(party, "events.subscribe", json!({}));
-        if party.is_worker() {
+        self.must(endpoint, "events.subscribe", json!({}));
+        if endpoint.is_worker() {
             self.begin(
-                Party::Person(DESK),
+                Endpoint::Person(DESK),
                 "worker.watch",
-                json!({"keeperKey": spawn_params(&party.name())["keeperKey"]}),
+                json!({"keeperKey": spawn_params(&endpoint.name())["keeperKey"]}),
             );
         }
     }
@@ -134,9 +138,9 @@ impl AccessSim {
         self.world.start(SimProcessId::Daemon(DESK), 0);
         self.advance(1);
 
-        let parties: Vec<_> =
-            self.clients.keys().copied().filter(|party| party.device() == DESK).collect();
-        parties.into_iter().for_each(|party| self.connect(party));
+        let endpoints: Vec<_> =
+            self.clients.keys().copied().filter(|endpoint| endpoint.device() == DESK).collect();
+        endpoints.into_iter().for_each(|endpoint| self.connect(endpoint));
         self.advance(ANNOUNCE);
     }
 
@@ -148,8 +152,8 @@ impl AccessSim {
     }
 
     /// Sends a request with the caller's key, and returns its id.
-    fn begin(&mut self, caller: Party, method: &str, mut params: Value) -> u64 {
-        if !matches!(caller, Party::Person(_)) {
+    fn begin(&mut self, caller: Endpoint, method: &str, mut params: Value) -> u64 {
+        if !matches!(caller, Endpoint::Person(_)) {
             params["key"] = caller.key().into();
         }
         self.requests += 1;
@@ -163,7 +167,7 @@ impl AccessSim {
     }
 
     /// Calls a method that a rule may refuse, and returns the response.
-    pub(super) fn call(&mut self, caller: Party, method: &str, params: Value) -> Value {
+    pub(super) fn call(&mut self, caller: Endpoint, method: &str, params: Value) -> Value {
         let id = self.begin(caller, method, params);
         let until = self.world.now() + 20_000;
         while let Some(observation) = self.step(until) {
@@ -181,7 +185,7 @@ impl AccessSim {
     }
 
     /// Calls a method that has to succeed, and returns its result.
-    pub(super) fn must(&mut self, caller: Party, method: &str, params: Value) -> Value {
+    pub(super) fn must(&mut self, caller: Endpoint, method: &str, params: Value) -> Value {
         let mut response = self.call(caller, method, params);
         if let Some(error) = response.get("error") {
             self.ledger.violation(&format!("refused/{method}"), format!("{caller:?}: {error}"));
@@ -216,7 +220,7 @@ impl AccessSim {
         // An offer's server is part of the daemon. Its tasks count as read when a worker starts.
         if let SimObservation::Line(client, line) = &observation
             && let Some((&reader, _)) = self.clients.iter().find(|(_, known)| *known == client)
-            && reader != Party::Offer
+            && reader != Endpoint::Offer
         {
             self.ledger.on_read(reader, line);
         }
@@ -233,7 +237,7 @@ impl AccessSim {
             }
             TappedOutput::Effect(DaemonEffect::StartShareRun(run, job)) => {
                 self.share_run = Some(run);
-                self.ledger.on_read(Party::Share, &json!(job).to_string());
+                self.ledger.on_read(Endpoint::Share, &json!(job).to_string());
             }
             TappedOutput::Effect(effect) => {
                 let text = format!("{effect:?}");

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::{Case, Place};
+use super::endpoint::{ALICE, DESK, Endpoint, MessageKind};
 use super::markers;
-use super::oracle::{AccessRule, Limit, Moment, Oracle};
-use super::party::{ALICE, DESK, MessageKind, Party};
+use super::oracle::{AccessRule, DecisionPoint, Limit, Oracle};
 
 /// Whether a message came to the device that has the rules, or was written on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -78,7 +78,7 @@ impl Ledger {
         let (case, progress) = &mut self.messages[message];
         // A later link copies the earlier messages too.
         if case.flow.kind != MessageKind::HistoryCopy {
-            progress.refused_by = self.oracle.exclusions(case.flow, Moment::Entering);
+            progress.refused_by = self.oracle.exclusions(case.flow, DecisionPoint::Entering);
         }
         progress.awaits_approval = self.oracle.approval_rule(case.flow);
         self.note_limits(message);
@@ -134,7 +134,7 @@ impl Ledger {
     /// Returns the rules that keep a message from its reader now.
     fn barriers(&self, message: usize) -> Vec<AccessRule> {
         let (case, progress) = &self.messages[message];
-        let mut rules = self.oracle.exclusions(case.flow, Moment::Leaving);
+        let mut rules = self.oracle.exclusions(case.flow, DecisionPoint::Leaving);
         rules.extend(&progress.refused_by);
         rules.sort();
         rules.dedup();
@@ -175,14 +175,14 @@ impl Ledger {
     }
 
     /// Checks a text that `reader` got.
-    pub(super) fn on_read(&mut self, reader: Party, text: &str) {
+    pub(super) fn on_read(&mut self, reader: Endpoint, text: &str) {
         for found in markers::find(text) {
             let message = found.0;
             let flow = self.messages[message].0.flow;
             if reader == flow.to {
                 self.check_release(&found);
                 self.messages[message].1.has_arrived = true;
-            } else if reader != flow.from && !matches!(reader, Party::Person(_)) {
+            } else if reader != flow.from && !matches!(reader, Endpoint::Person(_)) {
                 self.message_violation("wrong-reader", message);
             }
         }

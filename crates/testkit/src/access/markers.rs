@@ -27,7 +27,8 @@ pub(super) fn find(text: &str) -> BTreeSet<(usize, String)> {
     let parse = |rest: &str| {
         let (message, field) = rest.split_once(END)?.0.split_once('.')?;
         // A preview can cut a marker short.
-        let is_whole = field.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-');
+        let is_whole =
+            field.chars().all(|character| character.is_ascii_alphanumeric() || character == '-');
         is_whole.then_some((message.parse().ok()?, field.to_owned()))
     };
     text.split(START).skip(1).filter_map(parse).collect()

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::clients::{ANNOUNCE, SETTLE, spawn_params};
+use super::endpoint::{ALICE, DESK, Endpoint, Flow, LAPTOP, MessageKind};
 use super::oracle::Limit;
-use super::party::{ALICE, DESK, Flow, LAPTOP, MessageKind, Party};
 use super::{AccessSim, markers};
 
 /// The ids that a sender was given. They are null after a refusal.
@@ -28,20 +28,25 @@ impl AccessSim {
     }
 
     /// Sends a message without markers, and lets an agent read it.
-    pub(super) fn send_plain(&mut self, from: Party, to: Party, mut params: Value) -> SentIds {
+    pub(super) fn send_plain(
+        &mut self,
+        from: Endpoint,
+        to: Endpoint,
+        mut params: Value,
+    ) -> SentIds {
         self.create(from);
         params["to"] = to.address().into();
         params["parts"] = json!([{"text": "Hello."}]);
         let sent = SentIds::of(&self.must(from, "msg.send", params));
         self.advance(SETTLE);
 
-        if to != Party::Share {
+        if to != Endpoint::Share {
             self.must(to, "inbox.ack", json!({"ids": [sent.envelope], "stage": "read"}));
         }
         sent
     }
 
-    fn begin_task(&mut self, from: Party, to: Party) -> SentIds {
+    fn begin_task(&mut self, from: Endpoint, to: Endpoint) -> SentIds {
         let sent = self.send_plain(from, to, json!({"kind": "task"}));
         self.must(to, "task.update", json!({"taskId": sent.task, "state": "TASK_STATE_WORKING"}));
         sent
@@ -52,7 +57,7 @@ impl AccessSim {
         let mut earlier = SentIds::default();
         match kind {
             MessageKind::Mail | MessageKind::Task | MessageKind::Chat => {}
-            MessageKind::PassedOn => earlier = self.begin_task(Party::Remote(ALICE), from),
+            MessageKind::PassedOn => earlier = self.begin_task(Endpoint::Remote(ALICE), from),
             MessageKind::FollowUp => earlier = self.begin_task(from, to),
             MessageKind::TaskResult => earlier = self.begin_task(to, from),
             MessageKind::Reply(count) => {
@@ -62,8 +67,8 @@ impl AccessSim {
                 }
             }
             MessageKind::ReplyToShare => {
-                self.create(Party::Share);
-                self.send_plain(from, Party::Share, json!({}));
+                self.create(Endpoint::Share);
+                self.send_plain(from, Endpoint::Share, json!({}));
                 self.advance(SETTLE);
                 // A rule may have kept the question from the share. The reply is then plain mail.
                 earlier.envelope =
@@ -75,14 +80,14 @@ impl AccessSim {
             }
             MessageKind::Post => {
                 self.must(
-                    Party::Person(DESK),
+                    Endpoint::Person(DESK),
                     "channel.create",
                     json!({"name": self.channel(), "persons": ["alice", "cleo"]}),
                 );
             }
             MessageKind::HistoryCopy => {
                 self.must(
-                    Party::Person(LAPTOP),
+                    Endpoint::Person(LAPTOP),
                     "history.set",
                     json!({"device": self.device_id(DESK), "linked": true}),
                 );
@@ -94,7 +99,7 @@ impl AccessSim {
         earlier
     }
 
-    fn conversation(&self, kind: MessageKind, other: Party) -> String {
+    fn conversation(&self, kind: MessageKind, other: Endpoint) -> String {
         match kind {
             MessageKind::Post => format!("channel:{}", self.channel()),
             MessageKind::HistoryCopy => "dm:alice".to_owned(),
@@ -111,7 +116,7 @@ impl AccessSim {
             params["taskId"] = sent.task.clone();
             params["state"] = "TASK_STATE_COMPLETED".into();
             self.call(flow.from, "task.update", params);
-        } else if let Party::Person(_) = flow.from {
+        } else if let Endpoint::Person(_) = flow.from {
             let mut params = markers::params(markers::PERSON_SEND, message);
             params["conversation"] = self.conversation(flow.kind, flow.to).into();
             // The world has no file store.
@@ -124,7 +129,7 @@ impl AccessSim {
 
         self.advance(if flow.kind == MessageKind::HistoryCopy { 2 * ANNOUNCE } else { SETTLE });
         // An offer's server may acknowledge a task long before it starts a worker.
-        if flow.to == Party::Offer && sent.envelope.is_string() {
+        if flow.to == Endpoint::Offer && sent.envelope.is_string() {
             self.call(
                 flow.to,
                 "inbox.ack",
@@ -139,9 +144,9 @@ impl AccessSim {
         self.ledger.count_barrier(message);
         match flow.to {
             // The daemon starts a share's run by itself.
-            Party::Share => {}
-            Party::Offer => self.start_offered_worker(message, sent),
-            Party::Person(_) => {
+            Endpoint::Share => {}
+            Endpoint::Offer => self.start_offered_worker(message, sent),
+            Endpoint::Person(_) => {
                 self.call(flow.to, "conv.read", json!({"conversation": self.conversation(flow.kind, flow.from), "copies": true}));
             }
             reader => {
@@ -167,16 +172,16 @@ impl AccessSim {
         params["idempotencyKey"] = format!("{task} {device}").into();
         params["scope"] = "tree".into();
 
-        self.must(Party::Offer, "offer.tasks", json!({}));
-        if self.call(Party::Offer, "worker.spawn", params)["result"].is_object() {
-            let task = self.must(Party::Offer, "task.get", json!({"taskId": task}));
-            self.ledger.on_read(Party::Offer, &task.to_string());
+        self.must(Endpoint::Offer, "offer.tasks", json!({}));
+        if self.call(Endpoint::Offer, "worker.spawn", params)["result"].is_object() {
+            let task = self.must(Endpoint::Offer, "task.get", json!({"taskId": task}));
+            self.ledger.on_read(Endpoint::Offer, &task.to_string());
         }
     }
 
     /// Lets Bob read and approve each request, and returns whether there was one.
     pub(super) fn approve_requests(&mut self) -> bool {
-        let bob = Party::Person(DESK);
+        let bob = Endpoint::Person(DESK);
         let listed = self.must(bob, "request.list", json!({}));
         let requests = listed["requests"].as_array().cloned().unwrap_or_default();
         for request in &requests {
@@ -189,7 +194,7 @@ impl AccessSim {
     }
 
     /// Follows the advice of `status` after Alice's removal: `channel repair --yes` adds everybody who is disputed.
-    pub(super) fn repair_channel(&mut self, owner: Party) {
+    pub(super) fn repair_channel(&mut self, owner: Endpoint) {
         let name = self.channel();
         let listed = self.must(owner, "conv.list", json!({"copies": true}));
         let mut channels = listed["conversations"].as_array().into_iter().flatten();
@@ -224,7 +229,7 @@ fn mail_params(message: usize, flow: Flow, earlier: SentIds) -> Value {
     if flow.is_chat() {
         params = json!({});
     }
-    if flow.is_chat() || flow.to == Party::Share {
+    if flow.is_chat() || flow.to == Endpoint::Share {
         params["parts"] = json!([{"text": markers::marker(message, "text")}]);
     }
 

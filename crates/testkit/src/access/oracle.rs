@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::party::MessageKind::{
+use super::endpoint::MessageKind::{
     Chat, FollowUp, HistoryCopy, Mail, PassedOn, Post, Reply, ReplyToShare, ShareAnswer, Task,
     TaskResult,
 };
-use super::party::{ALICE, DESK, Flow, Party};
+use super::endpoint::{ALICE, DESK, Endpoint, Flow};
 
 /// A reason to keep a message from a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -71,15 +71,15 @@ pub(super) enum Limit {
     AskNo,
     NoAgentMail,
     Blocked,
-    Unlisted(Party),
+    Unlisted(Endpoint),
     OnlyIn,
     OnlyOut,
-    /// The scope of [`Party::Worker`].
+    /// The scope of [`Endpoint::Worker`].
     Scoped(Scope),
     OffShare,
     OffOffer,
     NoOfferAgents,
-    /// [`Party::Shop`] is exposed.
+    /// [`Endpoint::Shop`] is exposed.
     Exposed,
     JudgeHolds,
     JudgeRefuses,
@@ -90,7 +90,7 @@ pub(super) enum Limit {
 
 /// When the desk decides.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(super) enum DecisionPoint {
     /// A message is written on the desk, or arrives there.
     Entering,
     /// A message that has waited goes on to its reader.
@@ -120,20 +120,20 @@ impl Oracle {
     }
 
     /// Returns the rules that exclude a message, whatever the judge says or the person approves.
-    pub(super) fn exclusions(&self, flow: Flow, moment: Moment) -> Vec<AccessRule> {
+    pub(super) fn exclusions(&self, flow: Flow, point: DecisionPoint) -> Vec<AccessRule> {
         let Flow { from, kind, to } = flow;
         let (own, other) = flow.ends();
-        let is_entering = moment == Moment::Entering;
+        let is_entering = point == DecisionPoint::Entering;
         let is_reply = matches!(kind, Reply(_));
-        let has_guest = from == Party::Guest || to == Party::Guest;
-        let leaves_scope = from == Party::Worker && !is_reply && !self.is_in_scope(to);
+        let has_guest = from == Endpoint::Guest || to == Endpoint::Guest;
+        let leaves_scope = from == Endpoint::Worker && !is_reply && !self.is_in_scope(to);
         let enters_scope =
-            to == Party::Worker && !is_reply && !to.is_below(from) && !self.is_in_scope(from);
+            to == Endpoint::Worker && !is_reply && !to.is_below(from) && !self.is_in_scope(from);
 
         let mut rules = vec![
             (
                 AccessRule::Guest,
-                has_guest && (other.device() != DESK || kind != Mail || to == Party::Share),
+                has_guest && (other.device() != DESK || kind != Mail || to == Endpoint::Share),
             ),
             (AccessRule::SenderScope, leaves_scope && (is_entering || to.device() != DESK)),
             (AccessRule::RecipientScope, enters_scope && is_entering),
@@ -155,10 +155,10 @@ impl Oracle {
     /// Follows `docs/teams/limit-agents.md`.
     fn list_rules(&self, flow: Flow) -> [(AccessRule, bool); 3] {
         let (own, _) = flow.ends();
-        let applies = Party::LISTABLE.contains(&own) && !matches!(flow.kind, Post | TaskResult);
+        let applies = Endpoint::LISTABLE.contains(&own) && !matches!(flow.kind, Post | TaskResult);
         let starts = matches!(flow.kind, Mail | ReplyToShare | Task | Chat);
         let opposite = if flow.is_incoming() { Limit::OnlyOut } else { Limit::OnlyIn };
-        let is_below_unlisted = Party::LISTABLE
+        let is_below_unlisted = Endpoint::LISTABLE
             .iter()
             .any(|above| own.is_below(*above) && self.has(Limit::Unlisted(*above)));
         [
@@ -176,13 +176,13 @@ impl Oracle {
             && (matches!(kind, Mail | ReplyToShare | Task)
                 || is_entering && matches!(kind, Reply(1..)));
         let chats = flow.is_incoming() && flow.is_chat() && is_entering;
-        let uses_share = to == Party::Share || kind == ShareAnswer && is_entering;
-        let uses_offer = to == Party::Offer;
+        let uses_share = to == Endpoint::Share || kind == ShareAnswer && is_entering;
+        let uses_offer = to == Endpoint::Offer;
         let serves = kind == ShareAnswer || kind == TaskResult && !is_entering;
         // Only Bob himself may still write to somebody whom he has blocked, and only something new.
         let writes = !flow.is_incoming()
             && (matches!(kind, Reply(_))
-                || from != Party::Terminal && matches!(kind, Mail | Task | Chat));
+                || from != Endpoint::Terminal && matches!(kind, Mail | Task | Chat));
         [
             (AccessRule::Block, self.has(Limit::Blocked) && (asks || chats || serves || writes)),
             (
@@ -191,7 +191,7 @@ impl Oracle {
             ),
             (
                 AccessRule::AgentMail,
-                self.has(Limit::NoAgentMail) && chats && from == Party::Remote(ALICE),
+                self.has(Limit::NoAgentMail) && chats && from == Endpoint::Remote(ALICE),
             ),
             (AccessRule::ShareList, uses_share && self.has(Limit::OffShare)),
             (AccessRule::OfferDevices, uses_offer && self.has(Limit::OffOffer)),
@@ -201,12 +201,12 @@ impl Oracle {
     }
 
     /// Whether the worker's scope reaches `other`. Follows `docs/reference/workers.md`.
-    fn is_in_scope(&self, other: Party) -> bool {
-        other == Party::Terminal
+    fn is_in_scope(&self, other: Endpoint) -> bool {
+        other == Endpoint::Terminal
             || match self.scope() {
                 Some(Scope::None) => false,
-                Some(Scope::Parent) => other == Party::Lead || other.is_below(Party::Worker),
-                Some(Scope::Tree) => other == Party::Lead || other.is_below(Party::Lead),
+                Some(Scope::Parent) => other == Endpoint::Lead || other.is_below(Endpoint::Worker),
+                Some(Scope::Tree) => other == Endpoint::Lead || other.is_below(Endpoint::Lead),
                 Some(Scope::Own) => other.person() == "bob",
                 None => true,
             }
@@ -214,17 +214,19 @@ impl Oracle {
 
     /// Returns the rule under which a message waits for Bob's approval.
     pub(super) fn approval_rule(&self, flow: Flow) -> Option<AccessRule> {
-        if flow.from.person() == "bob" || flow.is_chat() || flow.to == Party::Share {
+        if flow.from.person() == "bob" || flow.is_chat() || flow.to == Endpoint::Share {
             return None;
         }
 
         let is_alice = flow.from.device() == ALICE;
         let must_ask = is_alice && self.has(Limit::AskRequest);
-        let is_exposed = flow.to == Party::Shop && self.has(Limit::Exposed);
+        let is_exposed = flow.to == Endpoint::Shop && self.has(Limit::Exposed);
         match flow.kind {
             Mail | Task if must_ask => Some(AccessRule::AskRequest),
             ReplyToShare => Some(AccessRule::FreeReplies),
-            Reply(5..) if must_ask && flow.to != Party::Terminal => Some(AccessRule::FreeReplies),
+            Reply(5..) if must_ask && flow.to != Endpoint::Terminal => {
+                Some(AccessRule::FreeReplies)
+            }
             _ => (is_exposed && !(is_alice && self.trusts_alice())).then_some(AccessRule::Exposure),
         }
     }
@@ -238,7 +240,7 @@ impl Oracle {
             _ => &[],
         };
         unspecified.iter().any(|limit| self.has(*limit))
-            || !self.exclusions(flow, Moment::Entering).is_empty()
+            || !self.exclusions(flow, DecisionPoint::Entering).is_empty()
     }
 }
 

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::AccessSim;
 use super::clients::{ANNOUNCE, SETTLE};
+use super::endpoint::{ALICE, CLEO, DESK, Endpoint, LAPTOP};
 use super::oracle::Limit;
-use super::party::{ALICE, CLEO, DESK, LAPTOP, Party};
 
 /// The id of the share's settings, and of each exposure.
 const ANY_ID: &str = "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D";
@@ -60,7 +60,7 @@ impl AccessSim {
                 let people = if is_set { json!(["cleo"]) } else { json!(["cleo", "alice"]) };
                 (
                     "share.set",
-                    json!({"name": Party::Share.name(), "settings": ANY_ID, "people": people}),
+                    json!({"name": Endpoint::Share.name(), "settings": ANY_ID, "people": people}),
                 )
             }
             Limit::OffOffer | Limit::NoOfferAgents => {
@@ -68,14 +68,14 @@ impl AccessSim {
                 let agents = !oracle.has(Limit::NoOfferAgents);
                 (
                     "offer.set",
-                    json!({"offerKey": Party::Offer.key(), "name": Party::Offer.name(), "devices": [device], "agents": agents, "max": 16}),
+                    json!({"offerKey": Endpoint::Offer.key(), "name": Endpoint::Offer.name(), "devices": [device], "agents": agents, "max": 16}),
                 )
             }
             Limit::Exposed if is_set => (
                 "guard.exposure",
-                json!({"key": Party::Shop.key(), "exposure": {"id": ANY_ID, "sender": {"person": "alice"}}}),
+                json!({"key": Endpoint::Shop.key(), "exposure": {"id": ANY_ID, "sender": {"person": "alice"}}}),
             ),
-            Limit::Exposed => ("guard.exposure", json!({"key": Party::Shop.key()})),
+            Limit::Exposed => ("guard.exposure", json!({"key": Endpoint::Shop.key()})),
             Limit::OffChannel if is_set => {
                 ("channel.remove", json!({"name": self.channel(), "persons": ["alice"]}))
             }
@@ -88,7 +88,7 @@ impl AccessSim {
         };
 
         let device = if limit == Limit::OffTeam { CLEO } else { DESK };
-        self.must(Party::Person(device), method, params);
+        self.must(Endpoint::Person(device), method, params);
         self.advance(SETTLE);
     }
 
@@ -98,10 +98,10 @@ impl AccessSim {
             .oracle
             .scope()
             .map_or("team".to_owned(), |scope| format!("{scope:?}").to_lowercase());
-        for worker in [Party::Worker, Party::Subworker] {
+        for worker in [Endpoint::Worker, Endpoint::Subworker] {
             if self.clients.contains_key(&worker) {
                 self.must(
-                    Party::Person(DESK),
+                    Endpoint::Person(DESK),
                     "worker.scope",
                     json!({"name": worker.name(), "scope": scope}),
                 );
@@ -135,10 +135,11 @@ impl AccessSim {
             }
         }
 
-        let listed =
-            Party::LISTABLE.into_iter().filter(|party| !oracle.has(Limit::Unlisted(*party)));
-        let names: Vec<_> = listed.map(Party::name).collect();
-        if names.len() < Party::LISTABLE.len() {
+        let listed = Endpoint::LISTABLE
+            .into_iter()
+            .filter(|endpoint| !oracle.has(Limit::Unlisted(*endpoint)));
+        let names: Vec<_> = listed.map(Endpoint::name).collect();
+        if names.len() < Endpoint::LISTABLE.len() {
             list["agents"] = names.into();
         }
         list

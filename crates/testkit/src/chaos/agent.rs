@@ -53,7 +53,7 @@ pub(super) struct ChaosSentMessage {
 /// A running agent.
 pub(super) struct ChaosAgent {
     home: PathBuf,
-    dice: SimRng,
+    rng: SimRng,
     ledger: ChaosAgentLog,
     /// Incoming messages that are not handled yet.
     fresh: Vec<String>,
@@ -85,7 +85,7 @@ impl ChaosAgent {
     pub(super) fn new(who: usize, home: &Path, seed: u64) -> Self {
         Self {
             home: home.to_owned(),
-            dice: SimRng::stream(seed, 2 + u64::from(who == 1)),
+            rng: SimRng::stream(seed, 2 + u64::from(who == 1)),
             ledger: ChaosAgentLog { who, ..ChaosAgentLog::default() },
             fresh: Vec::new(),
             answers: Vec::new(),
@@ -159,7 +159,7 @@ impl ChaosAgent {
     ) -> Result<(), TestRunError> {
         if self.must_send(orders) {
             self.send(ipc)?;
-            if self.ledger.who == 0 && self.dice.chance(15) {
+            if self.ledger.who == 0 && self.rng.chance(15) {
                 self.change_invites(ipc)?;
             }
         }
@@ -206,11 +206,11 @@ impl ChaosAgent {
     /// Randomly marks a message as read, marks it as handed over, or ignores it.
     fn decide(&mut self, ipc: &mut BlockingAdminClient, id: &str) -> Result<(), TestRunError> {
         let key = key(self.ledger.who);
-        match self.dice.below(4) {
+        match self.rng.below(4) {
             0 | 1 => {
                 self.ledger.read.insert(id.to_owned());
                 self.call(ipc, "item.read", &json!({"key": key, "id": id}))?;
-                if self.dice.chance(30) {
+                if self.rng.chance(30) {
                     self.answers.push(id.to_owned());
                 }
             }
@@ -229,7 +229,7 @@ impl ChaosAgent {
         let open =
             self.ledger.invites.iter().find(|(_, invite)| **invite == ChaosInviteState::Open);
         let open = match open {
-            Some((id, _)) if self.dice.chance(40) => Some(id.clone()),
+            Some((id, _)) if self.rng.chance(40) => Some(id.clone()),
             _ => None,
         };
         let (method, params) = match &open {

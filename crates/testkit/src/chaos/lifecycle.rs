@@ -115,27 +115,27 @@ pub fn run(
     act: InterruptedOperation,
 ) -> Result<LifecycleChaosReport, TestRunError> {
     let began = Instant::now();
-    let mut dice = SimRng::stream(plan.seed, act as u64);
+    let mut rng = SimRng::stream(plan.seed, act as u64);
     let mut report = LifecycleChaosReport { act, kills: 0, done: 0, took: Duration::ZERO };
-    let mut house = None;
+    let mut cluster = None;
     let mut span = act.span_us();
     for round in 0..plan.rounds {
         // Start over with a new team periodically. A device keeps only sixteen replaced keys, each
         // for a week, so none expires during the test. The team should also stay small.
-        if round % ROUNDS_A_HOUSE == 0 {
-            drop(house.take());
+        if round % ROUNDS_PER_CLUSTER == 0 {
+            drop(cluster.take());
         }
-        let folder = plan.folder.join(format!("{}{}", act.name(), round / ROUNDS_A_HOUSE));
-        let house = match &mut house {
-            Some(house) => house,
+        let folder = plan.folder.join(format!("{}{}", act.name(), round / ROUNDS_PER_CLUSTER));
+        let cluster = match &mut cluster {
+            Some(cluster) => cluster,
             none => none.insert(LifecycleChaosCluster::start_team(&plan.executable, &folder)?),
         };
-        let moment = Duration::from_micros(dice.below(span));
-        let done = house.round(act, round, moment).map_err(|problem| {
+        let delay = Duration::from_micros(rng.below(span));
+        let done = cluster.round(act, round, delay).map_err(|problem| {
             format!(
                 "{} round {round}, killed after {} us: {problem}",
                 act.name(),
-                moment.as_micros()
+                delay.as_micros()
             )
         })?;
         report.kills += 1;
@@ -172,15 +172,15 @@ impl LifecycleChaosCluster {
         call(&victim, "team.join", &json!({"ticket": ticket, "label": "desk"}))?;
         let executable = executable.to_owned();
         let folder = folder.to_owned();
-        let house = Self { executable, folder, relay, admin, victim, mails: 0 };
-        for (daemon, person) in [(&house.admin, "bob"), (&house.victim, "alice")] {
+        let cluster = Self { executable, folder, relay, admin, victim, mails: 0 };
+        for (daemon, person) in [(&cluster.admin, "bob"), (&cluster.victim, "alice")] {
             let open = json!({"subject": {"person": person}, "ask": "open"});
             let mut ipc = daemon.ipc()?;
             until("the other person", WAIT_TIMEOUT, || {
                 Ok(ipc.call("grant.set", &open)?.is_ok().then_some(()))
             })?;
         }
-        Ok(house)
+        Ok(cluster)
     }
 
     /// Runs one round. Returns whether the operation took effect without a retry.
@@ -188,23 +188,23 @@ impl LifecycleChaosCluster {
         &mut self,
         act: InterruptedOperation,
         round: u32,
-        moment: Duration,
+        delay: Duration,
     ) -> Result<bool, TestRunError> {
         match act {
-            InterruptedOperation::Rotation => self.rotation(moment),
-            InterruptedOperation::Claim => self.add_device(round, moment, true),
-            InterruptedOperation::Join => self.add_device(round, moment, false),
-            InterruptedOperation::Snapshot => self.snapshot(moment),
-            InterruptedOperation::Sweep => self.sweep(moment),
-            InterruptedOperation::Upgrade => self.upgrade(moment),
+            InterruptedOperation::Rotation => self.rotation(delay),
+            InterruptedOperation::Claim => self.add_device(round, delay, true),
+            InterruptedOperation::Join => self.add_device(round, delay, false),
+            InterruptedOperation::Snapshot => self.snapshot(delay),
+            InterruptedOperation::Sweep => self.sweep(delay),
+            InterruptedOperation::Upgrade => self.upgrade(delay),
         }
     }
 
-    fn rotation(&mut self, moment: Duration) -> Result<bool, TestRunError> {
+    fn rotation(&mut self, delay: Duration) -> Result<bool, TestRunError> {
         wait_for_link(&self.victim)?;
         let before = own_enc(&self.victim)?;
         self.victim.ipc()?.send_request("identity.rotateEnc", &json!({}))?;
-        kill_after(&mut self.victim, moment)?;
+        kill_after(&mut self.victim, delay)?;
         self.victim.restart()?;
         wait_for_link(&self.victim)?;
         // A pending key that reached the disk gets published. Otherwise the rotation never
@@ -214,7 +214,7 @@ impl LifecycleChaosCluster {
             Ok((!held.contains("\"pending\"") || held.contains("\"spare\"")).then_some(()))
         })?;
         let done = own_enc(&self.victim)? != before;
-        self.check_mail_both_ways()?;
+        self.check_mail_in_both_directions()?;
         Ok(done)
     }
 
@@ -222,7 +222,7 @@ impl LifecycleChaosCluster {
     fn add_device(
         &mut self,
         round: u32,
-        moment: Duration,
+        delay: Duration,
         claims: bool,
     ) -> Result<bool, TestRunError> {
         let label = format!("m{round}");
@@ -244,7 +244,7 @@ impl LifecycleChaosCluster {
             ("team.join", json!({"ticket": ticket, "label": label}))
         };
         daemon.ipc()?.send_request(method, &params)?;
-        kill_after(&mut daemon, moment)?;
+        kill_after(&mut daemon, delay)?;
         daemon.restart()?;
         check_no_alarms(&daemon)?;
         let mut began_again = false;
@@ -271,7 +271,7 @@ impl LifecycleChaosCluster {
         Ok(!began_again)
     }
 
-    fn snapshot(&mut self, moment: Duration) -> Result<bool, TestRunError> {
+    fn snapshot(&mut self, delay: Duration) -> Result<bool, TestRunError> {
         if self.mails == 0 {
             self.fill(
                 "INSERT INTO notices (id, category, text, at) SELECT 'x' || i, 'alert', \
@@ -280,7 +280,7 @@ impl LifecycleChaosCluster {
             )?;
         }
         self.victim.ipc()?.send_request("daemon.snapshot", &json!({}))?;
-        kill_after(&mut self.victim, moment)?;
+        kill_after(&mut self.victim, delay)?;
         let folder = self.victim.home().join("run/snapshot");
         let done = folder.exists();
         if done {
@@ -293,30 +293,30 @@ impl LifecycleChaosCluster {
         call(&self.victim, "daemon.snapshot", &json!({}))?;
         check_backup_complete(&folder)?;
         call(&self.victim, "daemon.snapshot", &json!({"done": true}))?;
-        self.check_mail_both_ways()?;
+        self.check_mail_in_both_directions()?;
         Ok(done)
     }
 
-    fn sweep(&mut self, moment: Duration) -> Result<bool, TestRunError> {
+    fn sweep(&mut self, delay: Duration) -> Result<bool, TestRunError> {
         self.fill("INSERT INTO spent SELECT 'x' || i, 1", 20_000)?;
-        kill_after(&mut self.victim, moment)?;
+        kill_after(&mut self.victim, delay)?;
         let left = self.rows("SELECT count(*) FROM spent")?;
         self.victim.restart()?;
         until("the end of the sweep", WAIT_TIMEOUT, || {
             Ok((self.rows("SELECT count(*) FROM spent")? == 0).then_some(()))
         })?;
-        self.check_mail_both_ways()?;
+        self.check_mail_in_both_directions()?;
         Ok(left == 0)
     }
 
-    fn upgrade(&mut self, moment: Duration) -> Result<bool, TestRunError> {
+    fn upgrade(&mut self, delay: Duration) -> Result<bool, TestRunError> {
         self.victim.stop()?;
         self.victim.set_variables(&[("MESSAGING_TEST_RELEASE", "0.0.9".to_owned())]);
         self.victim.restart()?;
         self.victim.set_variables(&[]);
         let home = self.victim.home().to_owned();
         let mut restart = self.restart()?;
-        thread::sleep(moment);
+        thread::sleep(delay);
         restart.kill()?;
         restart.wait()?;
         // Also kill the daemon that now owns the home: either the old one or the successor it
@@ -337,7 +337,7 @@ impl LifecycleChaosCluster {
             kill_locked(&home)?;
             Ok(None)
         })?;
-        self.check_mail_both_ways()?;
+        self.check_mail_in_both_directions()?;
         Ok(done)
     }
 
@@ -370,7 +370,7 @@ impl LifecycleChaosCluster {
     }
 
     /// Checks that mail to and from the victim arrives and that no alarm is raised.
-    fn check_mail_both_ways(&mut self) -> Result<(), TestRunError> {
+    fn check_mail_in_both_directions(&mut self) -> Result<(), TestRunError> {
         check_no_alarms(&self.victim)?;
         wait_for_link(&self.victim)?;
         wait_for_link(&self.admin)?;
@@ -413,9 +413,9 @@ impl Drop for LifecycleChaosCluster {
     }
 }
 
-fn kill_after(daemon: &mut DaemonProcess, moment: Duration) -> Result<(), TestRunError> {
+fn kill_after(daemon: &mut DaemonProcess, delay: Duration) -> Result<(), TestRunError> {
     // This sleep only randomizes the moment of the kill.
-    thread::sleep(moment);
+    thread::sleep(delay);
     daemon.kill()?;
     check_store_integrity(daemon.home())
 }
@@ -500,4 +500,4 @@ fn answered(
     Ok(ipc.call(method, params)?.map_err(|refused| format!("{method}: {refused}"))?)
 }
 
-const ROUNDS_A_HOUSE: u32 = 12;
+const ROUNDS_PER_CLUSTER: u32 = 12;

@@ -23,16 +23,16 @@ struct SimDeviceOperation<'a> {
 impl DirectorySim {
     /// Performs a random action as a random person.
     pub(super) fn random_action(&mut self) {
-        let Some(at) = self.dice.index(self.citizens.len()) else { return };
+        let Some(at) = self.rng.index(self.citizens.len()) else { return };
         let Some(citizen) = self.citizens.get(at).filter(|citizen| !citizen.leaves) else { return };
         let account = citizen.account.clone();
         let person = citizen.person.clone();
         let devices = self.process.devices(&person);
         let vouched: Vec<MachineId> =
             devices.iter().filter(|(_, vouched)| *vouched).map(|(device, _)| *device).collect();
-        let one = self.dice.pick(&vouched).copied();
-        let other = self.dice.pick(&devices).map(|(device, _)| *device);
-        match (self.dice.below(100), one, other) {
+        let one = self.rng.pick(&vouched).copied();
+        let other = self.rng.pick(&devices).map(|(device, _)| *device);
+        match (self.rng.below(100), one, other) {
             (0..30, ..) | (_, None, _) => self.bind(&account, &person),
             (30..45, Some(one), _) => self.link(&person, &one),
             (45..55, Some(one), _) => {
@@ -43,7 +43,7 @@ impl DirectorySim {
             (55..70, _, Some(other)) => self.publish(&person, &other),
             (70..80, Some(one), Some(other)) if one != other => {
                 let reasons = [UnbindReason::Removed, UnbindReason::Lost, UnbindReason::Replaced];
-                let reason = self.dice.pick(&reasons).copied().unwrap_or(UnbindReason::Removed);
+                let reason = self.rng.pick(&reasons).copied().unwrap_or(UnbindReason::Removed);
                 let authority = self.token(&account, &one);
                 let op = LogOp::Unbind { reason };
                 self.append(&person, SimDeviceOperation { op, about: &other, authority, by: &one });
@@ -73,7 +73,7 @@ impl DirectorySim {
     }
 
     fn new_device(&mut self) -> MachineId {
-        let key = SigningKey::from_seed(&random::bytes(&mut self.dice));
+        let key = SigningKey::from_seed(&random::bytes(&mut self.rng));
         let device = *key.machine();
         self.keys.insert(device, key);
         device
@@ -114,10 +114,10 @@ impl DirectorySim {
         let Some(LogOp::Bind { label, kind }) = bind_op() else { return };
         let draft = LinkDraft {
             realm: self.realm,
-            enc: EncKey::from_bytes(&random::bytes(&mut self.dice)),
+            enc: EncKey::from_bytes(&random::bytes(&mut self.rng)),
             label: &label,
             kind,
-            nonce: random::bytes(&mut self.dice),
+            nonce: random::bytes(&mut self.rng),
             ts: self.now.wall,
         };
         let Some(Ok(link)) = self.keys.get(&device).map(|key| draft.sign(key)) else { return };
@@ -151,7 +151,7 @@ impl DirectorySim {
         let draft = StatementDraft {
             realm: self.realm,
             person,
-            enc: EncKey::from_bytes(&random::bytes(&mut self.dice)),
+            enc: EncKey::from_bytes(&random::bytes(&mut self.rng)),
             // Sequence numbers come from the clock, so a lost statement only leaves a gap.
             seq: KeysSeq(self.now.wall.0),
             ts: self.now.wall,

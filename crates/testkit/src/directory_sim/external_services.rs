@@ -43,18 +43,14 @@ impl DirectorySimServices {
     }
 
     /// Runs a job that the directory's engine requested, and returns its result.
-    pub(super) fn run(
-        &mut self,
-        errand: RelayBackgroundJob,
-        dice: &mut SimRng,
-    ) -> BackgroundJobResult {
-        match errand {
+    pub(super) fn run(&mut self, job: RelayBackgroundJob, rng: &mut SimRng) -> BackgroundJobResult {
+        match job {
             RelayBackgroundJob::Keys(document) => {
                 let text = self.keys().to_string().into_bytes();
                 BackgroundJobResult::Keys { document, text: (!self.down).then_some(text) }
             }
             RelayBackgroundJob::Feed(ask) => {
-                BackgroundJobResult::Feed(self.feed(ask.cursor.as_deref(), dice))
+                BackgroundJobResult::Feed(self.feed(ask.cursor.as_deref(), rng))
             }
             RelayBackgroundJob::Witness(_) if self.witness_fails => {
                 BackgroundJobResult::Witness(false)
@@ -65,13 +61,13 @@ impl DirectorySimServices {
 
     /// Returns a page of at most two deletions. The feed may repeat entries, lose its cursor or be
     /// down.
-    fn feed(&self, cursor: Option<&str>, dice: &mut SimRng) -> AccountFeedResponse {
+    fn feed(&self, cursor: Option<&str>, rng: &mut SimRng) -> AccountFeedResponse {
         let mut at: usize = cursor.and_then(|cursor| cursor.parse().ok()).unwrap_or(0);
         if self.down {
             return AccountFeedResponse::Failed;
         }
         if !self.calm {
-            match dice.below(10) {
+            match rng.below(10) {
                 0 => return AccountFeedResponse::CursorExpired,
                 1 => return AccountFeedResponse::Unauthorized,
                 2 => at = at.saturating_sub(2),

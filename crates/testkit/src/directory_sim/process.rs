@@ -24,8 +24,8 @@ pub(super) struct DirectorySimProcess {
     engine: Option<TurnLoop<RelayEngine>>,
     pub(super) disk: Option<SqlStore>,
     pub(super) directory: SimulatedDirectory,
-    dice: SimRng,
-    errands: Vec<(Mono, RelayBackgroundJob)>,
+    rng: SimRng,
+    jobs: Vec<(Mono, RelayBackgroundJob)>,
     /// The byte counts of sends that are not yet reported as drained.
     sent: Vec<(ConnId, usize)>,
     pub(super) lines: BTreeMap<ConnId, DirectorySimConnection>,
@@ -46,13 +46,13 @@ pub(super) struct DirectorySimConnection {
 }
 
 impl DirectorySimProcess {
-    pub(super) fn new(epoch_key: SigningKey, dice: SimRng) -> Self {
+    pub(super) fn new(epoch_key: SigningKey, rng: SimRng) -> Self {
         Self {
             engine: None,
             disk: None,
             directory: SimulatedDirectory { origin: RELAY, epoch_key, deletion_feed: true },
-            dice,
-            errands: Vec::new(),
+            rng,
+            jobs: Vec::new(),
             sent: Vec::new(),
             lines: BTreeMap::new(),
             conns: 0,
@@ -62,13 +62,13 @@ impl DirectorySimProcess {
     }
 
     /// Makes one store write fail in a random way, after `step` more writes.
-    pub(super) fn fail_a_write(&mut self, step: u64, dice: &mut SimRng) {
-        let ways = [
+    pub(super) fn fail_a_write(&mut self, step: u64, rng: &mut SimRng) {
+        let modes = [
             StoreFaultMode::Lost,
             StoreFaultMode::AppliedButReportedLost,
             StoreFaultMode::EndsTransaction,
         ];
-        let how = dice.pick(&ways).copied().unwrap_or(StoreFaultMode::Lost);
+        let how = rng.pick(&modes).copied().unwrap_or(StoreFaultMode::Lost);
         if let Some(engine) = &mut self.engine {
             engine.set_faults(FaultPlan::nth(step, how, StoreError::Full));
         }
@@ -146,7 +146,7 @@ impl DirectorySim {
                 engine.allow_auditors(&[*super::audit::auditor_key().machine()]);
                 let missing = self.outside.witness.len() - witnessed;
                 self.note(&format!("the directory starts, {missing} lines were missing"));
-                let rng = SimRng::stream(self.process.dice.roll(), 0);
+                let rng = SimRng::stream(self.process.rng.roll(), 0);
                 self.process.engine = Some(TurnLoop::new(disk, engine, rng));
                 self.check_rows();
                 self.turn(vec![RelayInput::Tick]);
@@ -163,7 +163,7 @@ impl DirectorySim {
         let Some(engine) = self.process.engine.take() else { return };
         self.note("the directory dies");
         self.process.disk = Some(engine.into_store());
-        self.process.errands.clear();
+        self.process.jobs.clear();
         self.process.sent.clear();
         self.process.lines.clear();
         self.process.fuse = None;
@@ -189,7 +189,7 @@ impl DirectorySim {
         let dies = self.count_down_to_crash();
         if dies {
             // The turn is committed, but the crash drops some of its outputs.
-            let said = self.dice.below(released.len() as u64 + 1);
+            let said = self.rng.below(released.len() as u64 + 1);
             released.truncate(usize::try_from(said).unwrap_or(0));
         }
         for out in released {
@@ -222,17 +222,17 @@ impl DirectorySim {
                 self.process.lines.remove(&conn);
                 self.turn(vec![RelayInput::Closed { conn }]);
             }
-            RelayEffect::BackgroundJob(errand) => {
-                let takes = match &errand {
+            RelayEffect::BackgroundJob(job) => {
+                let takes = match &job {
                     RelayBackgroundJob::Resume(_) => 0,
                     RelayBackgroundJob::Epoch(_) | RelayBackgroundJob::Witness(_) => {
-                        self.dice.below(200)
+                        self.rng.below(200)
                     }
                     RelayBackgroundJob::Keys(_)
                     | RelayBackgroundJob::Feed(_)
-                    | RelayBackgroundJob::Wake(_) => self.dice.below(3 * SECOND),
+                    | RelayBackgroundJob::Wake(_) => self.rng.below(3 * SECOND),
                 };
-                self.process.errands.push((self.now.mono.plus(takes), errand));
+                self.process.jobs.push((self.now.mono.plus(takes), job));
             }
             RelayEffect::Log(event) => {
                 self.note(&format!("{event:?}"));
@@ -255,23 +255,23 @@ impl DirectorySim {
         let until = self.now.mono.plus(ms);
         loop {
             if self.process.engine.is_none() {
-                let away = self.dice.below(MINUTE);
+                let away = self.rng.below(MINUTE);
                 self.move_to(self.now.mono.plus(away));
                 self.start();
                 if self.process.engine.is_none() {
                     return;
                 }
             }
-            let errand = self.process.errands.iter().map(|(at, _)| *at).min();
+            let job = self.process.jobs.iter().map(|(at, _)| *at).min();
             let tick = self.process.engine.as_ref().and_then(TurnLoop::deadline);
-            let Some(next) = [errand, tick].into_iter().flatten().min().filter(|at| *at <= until)
+            let Some(next) = [job, tick].into_iter().flatten().min().filter(|at| *at <= until)
             else {
                 return self.move_to(until);
             };
             // Even a tick that is due immediately advances time by 1 ms.
-            let at = if errand == Some(next) { next } else { next.max(self.now.mono.plus(1)) };
+            let at = if job == Some(next) { next } else { next.max(self.now.mono.plus(1)) };
             self.move_to(at);
-            if errand == Some(next) {
+            if job == Some(next) {
                 self.run_background_job(next)
             } else {
                 self.turn(vec![RelayInput::Tick])
@@ -285,14 +285,14 @@ impl DirectorySim {
     }
 
     fn run_background_job(&mut self, due: Mono) {
-        let Some(index) = self.process.errands.iter().position(|(at, _)| *at == due) else {
+        let Some(index) = self.process.jobs.iter().position(|(at, _)| *at == due) else {
             return;
         };
-        let (_, errand) = self.process.errands.remove(index);
+        let (_, job) = self.process.jobs.remove(index);
         if self.count_down_to_crash() {
             return self.die();
         }
-        let answer = self.outside.run(errand, &mut self.dice);
+        let answer = self.outside.run(job, &mut self.rng);
         if self.count_down_to_crash() {
             // The errand ran, but the process crashes before it gets the result.
             return self.die();
@@ -304,7 +304,7 @@ impl DirectorySim {
     pub(super) fn open(&mut self) -> ConnId {
         self.process.conns += 1;
         let conn = ConnId(self.process.conns);
-        let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
+        let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
         let [.., b, c, d] = self.process.conns.to_be_bytes();
         let preparer = FramePreparer::new(RELAY, nonce);
         let line = DirectorySimConnection { preparer, nonce, device: None, said: Vec::new() };

@@ -110,7 +110,7 @@ fn archive(keys: &Value) -> JellyKeyArchive {
 impl DirectorySim {
     /// Looks up a random person, over any device's connection.
     pub(super) fn read_random_person(&mut self) {
-        if let Some(at) = self.dice.index(self.citizens.len()) {
+        if let Some(at) = self.rng.index(self.citizens.len()) {
             self.read(at);
         }
     }

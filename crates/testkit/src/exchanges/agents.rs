@@ -45,10 +45,10 @@ impl ExchangeSim {
     /// Runs a turn for each wake, until none is due.
     pub(super) fn run_agents(&mut self) {
         for _ in 0..20 {
-            if self.dice.chance(15)
-                && let Some(&device) = self.dice.pick(&[OWNER, ASKER])
+            if self.rng.chance(15)
+                && let Some(&device) = self.rng.pick(&[OWNER, ASKER])
             {
-                self.team.advance_with_full_disk(device, &mut self.dice);
+                self.team.advance_with_full_disk(device, &mut self.rng);
             }
             self.team.advance(61_000);
             let Some(device) = [OWNER, ASKER].into_iter().find(|device| self.is_woken(*device))
@@ -88,7 +88,7 @@ impl ExchangeSim {
         }
         self.call_as_agent(device, "news.settle", json!({"sent": true}));
 
-        match if is_prompted || device == ASKER { 9 } else { self.dice.below(10) } {
+        match if is_prompted || device == ASKER { 9 } else { self.rng.below(10) } {
             0 => return self.close_owners_agent(),
             1 => _ = self.call_as_agent(device, "news.endTurn", json!({"error": "overloaded"})),
             // The person pressed Esc, so no hook ends the turn.
@@ -123,7 +123,7 @@ impl ExchangeSim {
         }
 
         let last_state =
-            if self.dice.chance(30) { "TASK_STATE_INPUT_REQUIRED" } else { "TASK_STATE_COMPLETED" };
+            if self.rng.chance(30) { "TASK_STATE_INPUT_REQUIRED" } else { "TASK_STATE_COMPLETED" };
         for state in ["TASK_STATE_WORKING", last_state] {
             self.call_as_agent(
                 OWNER,

@@ -44,7 +44,7 @@ impl std::fmt::Debug for SimIncident {
 
 impl SimIncident {
     /// Chooses the incident. Any fifteen seeds in a row have every kind.
-    pub(super) fn of(seed: u64, dice: &mut SimRng) -> Self {
+    pub(super) fn of(seed: u64, rng: &mut SimRng) -> Self {
         let kind = match seed % 15 {
             0 => SimIncidentKind::Nothing,
             1 => SimIncidentKind::Removal,
@@ -54,10 +54,10 @@ impl SimIncident {
             7..9 => SimIncidentKind::Twin,
             9..11 => {
                 const BY: [u64; 5] = [5 * MINUTE, HOUR, DAY, 30 * DAY, 365 * DAY];
-                let by = dice.pick(&BY).copied().unwrap_or(HOUR).cast_signed();
+                let by = rng.pick(&BY).copied().unwrap_or(HOUR).cast_signed();
                 SimIncidentKind::Clock {
-                    relay: dice.chance(35),
-                    by: if dice.chance(50) { by } else { -by },
+                    relay: rng.chance(35),
+                    by: if rng.chance(50) { by } else { -by },
                 }
             }
             11 => SimIncidentKind::NoSeeds { downgrade: false },
@@ -69,10 +69,10 @@ impl SimIncident {
 }
 
 impl LifecycleSim {
-    /// Returns the index of the device whose home the device at `seat` uses. A duplicate instance
+    /// Returns the index of the device whose home the device at `device` uses. A duplicate instance
     /// uses the victim's home.
-    pub(super) fn home_of(&self, seat: usize) -> usize {
-        if self.fate.twin == Some(seat) { self.fate.victim } else { seat }
+    pub(super) fn home_of(&self, device: usize) -> usize {
+        if self.fate.twin == Some(device) { self.fate.victim } else { device }
     }
 
     /// Applies the incident while all daemons are down.
@@ -82,46 +82,47 @@ impl LifecycleSim {
             SimIncidentKind::Nothing => {}
             SimIncidentKind::Removal => self.remove(victim),
             SimIncidentKind::Restore => {
-                let copies = self.seats.get(victim).map_or(0, |held| held.copies.len());
-                let index = self.dice.index(copies).unwrap_or(0);
+                let copies = self.devices.get(victim).map_or(0, |held| held.copies.len());
+                let index = self.rng.index(copies).unwrap_or(0);
                 if copies > 0
-                    && let Some(held) = self.seats.get_mut(victim)
+                    && let Some(held) = self.devices.get_mut(victim)
                 {
                     let (at, copy) = held.copies.remove(index);
                     self.world.put_home(victim, &copy);
                     self.world.watch.mixes.extend(copy.mix());
-                    self.letters.forget(victim, at);
-                    self.letters.waive_delivery(Some(victim));
+                    self.tracker.forget(victim, at);
+                    self.tracker.waive_delivery(Some(victim));
                 }
             }
             SimIncidentKind::OldKeys => {
-                let copies = self.seats.get(victim).map_or(0, |held| held.copies.len());
-                let index = self.dice.index(copies).unwrap_or(0);
+                let copies = self.devices.get(victim).map_or(0, |held| held.copies.len());
+                let index = self.rng.index(copies).unwrap_or(0);
                 if let Some((_, copy)) =
-                    self.seats.get(victim).and_then(|held| held.copies.get(index))
+                    self.devices.get(victim).and_then(|held| held.copies.get(index))
                 {
                     self.world.put_keys(victim, Some(copy));
                     self.world.watch.mixes.extend(copy.mix());
                 }
-                self.letters.waive_delivery(Some(victim));
+                self.tracker.waive_delivery(Some(victim));
             }
             SimIncidentKind::NoKeys => self.world.put_keys(victim, None),
             SimIncidentKind::NoSeeds { downgrade } => self.lose_seeds(victim, downgrade),
             SimIncidentKind::Twin => self.run_duplicate(victim),
             SimIncidentKind::Clock { relay, by } => {
-                let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
-                self.world.set_clock(party, by);
+                let process =
+                    if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
+                self.world.set_clock(process, by);
                 // A wrong clock on a device loses no mail (§5), but the relay's clock decides what
                 // has expired.
                 if relay {
-                    self.letters.waive_delivery(None);
+                    self.tracker.waive_delivery(None);
                 }
                 self.relay_wrong = relay;
                 self.mistimed = (!relay).then_some(victim);
             }
             SimIncidentKind::AdminRekey => {
                 self.with_host(|life, host| {
-                    let machine = life.seats.get(victim).and_then(|held| held.machine.clone());
+                    let machine = life.devices.get(victim).and_then(|held| held.machine.clone());
                     if let Err(code) =
                         life.ask_at(host, "team.rekey", json!({ "machine": machine }))
                     {
@@ -129,7 +130,7 @@ impl LifecycleSim {
                     }
                 });
                 self.revoked.insert(victim);
-                self.letters.waive_delivery(Some(victim));
+                self.tracker.waive_delivery(Some(victim));
                 self.disturbed.insert(victim);
             }
         }
@@ -137,12 +138,12 @@ impl LifecycleSim {
     }
 
     /// Waives the delivery guarantee for a device that raises the `restored` alarm.
-    fn waive_if_restored(&mut self, seat: usize) {
+    fn waive_if_restored(&mut self, device: usize) {
         let machine =
-            self.seats.get(seat).and_then(|held| held.machine.clone()).unwrap_or_default();
-        if self.world.alarm_of(seat, &machine) == Some("restored") {
-            self.letters.waive_delivery(Some(seat));
-            self.disturbed.insert(seat);
+            self.devices.get(device).and_then(|held| held.machine.clone()).unwrap_or_default();
+        if self.world.alarm_of(device, &machine) == Some("restored") {
+            self.tracker.waive_delivery(Some(device));
+            self.disturbed.insert(device);
         }
     }
 
@@ -155,16 +156,16 @@ impl LifecycleSim {
         self.close();
     }
 
-    fn remove(&mut self, seat: usize) {
-        self.letters.waive_delivery(Some(seat));
-        self.disturbed.insert(seat);
+    fn remove(&mut self, device: usize) {
+        self.tracker.waive_delivery(Some(device));
+        self.disturbed.insert(device);
         self.with_host(|life, host| {
-            let machine = life.seats.get(seat).and_then(|held| held.machine.clone());
+            let machine = life.devices.get(device).and_then(|held| held.machine.clone());
             if let Err(code) = life.ask_at(host, "team.remove", json!({ "machine": machine })) {
                 life.violation(format!("a removal was refused: {code}"));
             }
         });
-        if let Some(held) = self.seats.get_mut(seat) {
+        if let Some(held) = self.devices.get_mut(device) {
             held.is_in = false;
         }
     }
@@ -172,12 +173,12 @@ impl LifecycleSim {
     /// Runs a duplicate of a home for some hours. The two must not displace each other forever, and
     /// nothing may be lost.
     fn run_duplicate(&mut self, victim: usize) {
-        let label = self.seats.get(victim).map(|held| held.label.clone()).unwrap_or_default();
-        let machine = self.seats.get(victim).and_then(|held| held.machine.clone());
+        let label = self.devices.get(victim).map(|held| held.label.clone()).unwrap_or_default();
+        let machine = self.devices.get(victim).and_then(|held| held.machine.clone());
         let twin = self.add_device(&label);
         let Some(copy) = self.world.copy_home(victim) else { return };
         self.world.put_home(twin, &copy);
-        if let Some(held) = self.seats.get_mut(twin) {
+        if let Some(held) = self.devices.get_mut(twin) {
             held.machine = machine;
             held.is_in = true;
         }
@@ -188,15 +189,15 @@ impl LifecycleSim {
         };
         let before = dials(self);
         let here = [0, 1, victim, twin];
-        for seat in here {
-            self.wake(seat);
+        for device in here {
+            self.wake(device);
         }
         self.advance(20_000);
         for round in 0..12 {
-            for seat in here {
-                self.wake(seat);
-                if self.dice.chance(40) {
-                    self.send_to_random_device(seat);
+            for device in here {
+                self.wake(device);
+                if self.rng.chance(40) {
+                    self.send_to_random_device(device);
                 }
             }
             self.advance(15 * MINUTE);
@@ -213,16 +214,16 @@ impl LifecycleSim {
         // Recover by stopping one copy permanently.
         self.close();
         self.gone.insert(twin);
-        self.letters.waive_delivery(Some(twin));
+        self.tracker.waive_delivery(Some(twin));
         // One copy may have refused an envelope that the other fetched from the relay but had no
         // time to report.
-        self.letters.waive_delivery(Some(victim));
+        self.tracker.waive_delivery(Some(victim));
     }
 
     fn check_duplicate(&mut self, victim: usize, twin: usize) {
         let mut said = Vec::new();
-        for seat in [victim, twin] {
-            let status = self.ask_at(seat, "daemon.status", json!({})).unwrap_or_default();
+        for device in [victim, twin] {
+            let status = self.ask_at(device, "daemon.status", json!({})).unwrap_or_default();
             said.push(status["relay"]["lastError"].as_str().unwrap_or_default().to_owned());
         }
         if !said.iter().any(|said| said == messaging_daemon_engine::TWIN) {
@@ -241,17 +242,18 @@ impl LifecycleSim {
             | SimIncidentKind::NoSeeds { .. }
             | SimIncidentKind::Twin => {}
             SimIncidentKind::NoKeys => {
-                let seat = self.seats.get(victim);
-                let kept = seat.and_then(|held| {
+                let device = self.devices.get(victim);
+                let kept = device.and_then(|held| {
                     held.copies.iter().rev().find(|(_, copy)| copy.has_keys()).map(|(_, copy)| copy)
                 });
                 self.world.put_keys(victim, kept);
             }
             SimIncidentKind::Clock { relay, .. } => {
-                let party = if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
-                self.world.set_clock(party, 0);
+                let process =
+                    if relay { SimProcessId::Relay } else { SimProcessId::Daemon(victim) };
+                self.world.set_clock(process, 0);
                 if relay {
-                    self.letters.waive_delivery(None);
+                    self.tracker.waive_delivery(None);
                 }
                 self.relay_wrong = false;
                 self.mistimed = None;
@@ -262,24 +264,24 @@ impl LifecycleSim {
                 self.rotate_now(victim);
                 self.advance(MINUTE);
                 self.close();
-                self.letters.waive_delivery(Some(victim));
+                self.tracker.waive_delivery(Some(victim));
                 self.disturbed.remove(&victim);
             }
         }
         let machine =
-            self.seats.get(victim).and_then(|held| held.machine.clone()).unwrap_or_default();
-        let is_out = self.seats.get(victim).is_some_and(|held| !held.is_in);
+            self.devices.get(victim).and_then(|held| held.machine.clone()).unwrap_or_default();
+        let is_out = self.devices.get(victim).is_some_and(|held| !held.is_in);
         if is_out || self.world.alarm_of(victim, &machine) == Some("restored") {
             self.replace(victim);
         }
     }
 
     /// Gives the device new keys and a new roster entry, and removes the old one.
-    fn replace(&mut self, seat: usize) {
-        if self.seats.get(seat).is_some_and(|held| held.is_in) {
-            self.remove(seat);
+    fn replace(&mut self, device: usize) {
+        if self.devices.get(device).is_some_and(|held| held.is_in) {
+            self.remove(device);
         }
-        self.gone.insert(seat);
+        self.gone.insert(device);
         let new = self.add_device("box-new");
         self.wake(0);
         self.wake(new);
@@ -290,14 +292,14 @@ impl LifecycleSim {
     }
 
     /// Rotates a key manually. A home with an alarm must refuse.
-    pub(super) fn rotate(&mut self, seat: usize) {
+    pub(super) fn rotate(&mut self, device: usize) {
         let machine =
-            self.seats.get(seat).and_then(|held| held.machine.clone()).unwrap_or_default();
-        let alarm = self.world.alarm_of(seat, &machine);
-        let asked = self.ask_at(seat, "identity.rotateEnc", json!({}));
+            self.devices.get(device).and_then(|held| held.machine.clone()).unwrap_or_default();
+        let alarm = self.world.alarm_of(device, &machine);
+        let asked = self.ask_at(device, "identity.rotateEnc", json!({}));
         match (asked, alarm) {
             (Ok(_), Some(alarm)) => {
-                self.violation(format!("machine {seat} replaced its key, and is {alarm}"));
+                self.violation(format!("machine {device} replaced its key, and is {alarm}"));
             }
             (Err(code), None) => {
                 let fair = [
@@ -313,7 +315,7 @@ impl LifecycleSim {
                 ];
                 if !fair.contains(&code.as_str()) {
                     self.violation(format!(
-                        "replacing the key of machine {seat} was refused: {code}"
+                        "replacing the key of machine {device} was refused: {code}"
                     ));
                 }
             }
@@ -321,39 +323,42 @@ impl LifecycleSim {
         }
     }
 
-    pub(super) fn rotate_now(&mut self, seat: usize) {
+    pub(super) fn rotate_now(&mut self, device: usize) {
         for _ in 0..3 {
-            match self.ask_at(seat, "identity.rotateEnc", json!({})) {
+            match self.ask_at(device, "identity.rotateEnc", json!({})) {
                 Ok(_) => return,
                 Err(code) if matches!(code.as_str(), "relay_unavailable" | "roster_conflict") => {
                     self.advance(2 * MINUTE);
                 }
                 Err(code) => {
                     return self
-                        .violation(format!("machine {seat} cannot replace its key: {code}"));
+                        .violation(format!("machine {device} cannot replace its key: {code}"));
                 }
             }
         }
-        self.violation(format!("machine {seat} cannot replace its key"));
+        self.violation(format!("machine {device} cannot replace its key"));
     }
 
     /// Checks that a connected device reports the expected alarm.
-    pub(super) fn check_alarm(&mut self, seat: usize) {
-        let Some(held) = self.seats.get(seat).filter(|held| held.is_in) else { return };
+    pub(super) fn check_alarm(&mut self, device: usize) {
+        let Some(held) = self.devices.get(device).filter(|held| held.is_in) else { return };
         let machine = held.machine.clone().unwrap_or_default();
-        let Ok(status) = self.ask_at(seat, "daemon.status", json!({})) else { return };
-        let expected = self.world.alarm_of(seat, &machine);
+        let Ok(status) = self.ask_at(device, "daemon.status", json!({})) else { return };
+        let expected = self.world.alarm_of(device, &machine);
         let is_up = status["relay"]["state"] == "connected" || expected == Some("keys_missing");
         if is_up && status["alarm"] != expected.map_or(Value::Null, Value::from) {
-            self.violation(format!("machine {seat} says {}, and is {expected:?}", status["alarm"]));
+            self.violation(format!(
+                "machine {device} says {}, and is {expected:?}",
+                status["alarm"]
+            ));
         }
         if expected == Some("restored") {
-            let invite = self.ask_at(seat, "team.invite", json!({ "person": "alice" }));
+            let invite = self.ask_at(device, "team.invite", json!({ "person": "alice" }));
             if invite.is_ok() {
-                self.violation(format!("machine {seat} runs from an older copy, and invites"));
+                self.violation(format!("machine {device} runs from an older copy, and invites"));
             }
-            self.letters.waive_delivery(Some(seat));
-            self.disturbed.insert(seat);
+            self.tracker.waive_delivery(Some(device));
+            self.disturbed.insert(device);
         }
     }
 
@@ -361,22 +366,23 @@ impl LifecycleSim {
     pub(super) fn recover(&mut self) {
         self.record_arrivals();
         self.verify_messages();
-        let here: Vec<usize> = (0..self.seats.len())
-            .filter(|seat| {
-                !self.gone.contains(seat) && self.seats.get(*seat).is_some_and(|held| held.is_in)
+        let here: Vec<usize> = (0..self.devices.len())
+            .filter(|device| {
+                !self.gone.contains(device)
+                    && self.devices.get(*device).is_some_and(|held| held.is_in)
             })
             .collect();
-        for seat in &here {
-            self.wake(*seat);
+        for device in &here {
+            self.wake(*device);
         }
         self.advance(3 * MINUTE);
         // A device that was offline for long may only now detect that it was restored from a
         // backup.
-        let is_well = |life: &Self, seat: usize| {
-            let machine = life.seats.get(seat).and_then(|held| held.machine.clone());
-            life.world.alarm_of(seat, &machine.unwrap_or_default()).is_none()
+        let is_well = |life: &Self, device: usize| {
+            let machine = life.devices.get(device).and_then(|held| held.machine.clone());
+            life.world.alarm_of(device, &machine.unwrap_or_default()).is_none()
         };
-        let here: Vec<usize> = here.into_iter().filter(|seat| is_well(self, *seat)).collect();
+        let here: Vec<usize> = here.into_iter().filter(|device| is_well(self, *device)).collect();
         let mut open = Vec::new();
         for from in &here {
             self.wake(*from);
@@ -392,12 +398,12 @@ impl LifecycleSim {
         self.advance(4 * MINUTE);
         self.record_arrivals();
         for (token, from, to) in open {
-            if !self.letters.has(&token) {
+            if !self.tracker.has(&token) {
                 self.violation(format!("in the end {token} from machine {from} to {to} is lost"));
             }
         }
-        for seat in here {
-            self.check_alarm(seat);
+        for device in here {
+            self.check_alarm(device);
         }
     }
 }

@@ -20,8 +20,8 @@ impl OfflinePeriodState {
         matches!(self, Self::Now(_))
     }
 
-    pub(super) fn is_of(&self, party: SimProcessId) -> bool {
-        matches!(self, Self::Now(machine) if party == SimProcessId::Daemon(*machine))
+    pub(super) fn is_of(&self, process: SimProcessId) -> bool {
+        matches!(self, Self::Now(machine) if process == SimProcessId::Daemon(*machine))
     }
 }
 
@@ -33,9 +33,9 @@ impl SimScenario {
         {
             return;
         }
-        let Some(machine) = self.dice.index(self.seats.len()) else { return };
+        let Some(machine) = self.rng.index(self.devices.len()) else { return };
         self.absence = OfflinePeriodState::Now(machine);
-        if self.dice.chance(50) {
+        if self.rng.chance(50) {
             self.world.set_cut_off(machine, true);
         } else {
             let crash = SimCrashPlan { inputs: 0, effects: 0, silent: false };

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 #[derive(Debug)]
 pub(super) struct ScenarioAgent {
     /// The device that the agent runs on.
-    pub(super) seat: usize,
+    pub(super) device: usize,
     /// The name that its daemon gave it.
     pub(super) name: Option<String>,
     key: String,
@@ -40,7 +40,8 @@ impl ScenarioAgent {
 
 impl SimScenario {
     pub(super) fn act_as_agent(&mut self) {
-        if self.agents.len() < self.seats.len() || (self.dice.chance(5) && self.agents.len() < 12) {
+        if self.agents.len() < self.devices.len() || (self.rng.chance(5) && self.agents.len() < 12)
+        {
             return self.new_agent();
         }
         let here: Vec<usize> = (0..self.agents.len())
@@ -48,21 +49,21 @@ impl SimScenario {
                 self.agents.get(*agent).is_some_and(|held| {
                     held.registered
                         && self
-                            .seats
-                            .get(held.seat)
-                            .is_some_and(|seat| seat.standing != SimMembership::Outside)
+                            .devices
+                            .get(held.device)
+                            .is_some_and(|device| device.membership != SimMembership::Outside)
                 })
             })
             .collect();
-        let Some(agent) = self.dice.pick(&here).copied() else { return };
-        match self.dice.below(100) {
+        let Some(agent) = self.rng.pick(&here).copied() else { return };
+        match self.rng.below(100) {
             0..4 => self.agent_leaves(agent),
             4..6 => self.agent_unregisters(agent),
             6..9 => self.send_to_nobody(agent),
             9..11 => self.send_too_much(agent),
             _ => {
-                let to = self.dice.index(self.agents.len()).unwrap_or(agent);
-                if self.dice.chance(self.profile.tasks) {
+                let to = self.rng.index(self.agents.len()).unwrap_or(agent);
+                if self.rng.chance(self.profile.tasks) {
                     self.ask_for_task(agent, to);
                 } else {
                     self.send(agent, to, None);
@@ -73,14 +74,14 @@ impl SimScenario {
 
     fn new_agent(&mut self) {
         const NAMES: [&str; 3] = ["api", "web", "ops"];
-        let seat = self.agents.len() % self.seats.len();
+        let device = self.agents.len() % self.devices.len();
         let number = self.agents.len();
         self.agents.push(ScenarioAgent {
-            seat,
+            device,
             name: None,
-            key: format!("key-of-agent-{number:04}-{:016x}", self.dice.roll()),
-            wanted: NAMES.get(number / self.seats.len() % NAMES.len()).copied().unwrap_or("api"),
-            pull: self.dice.chance(50),
+            key: format!("key-of-agent-{number:04}-{:016x}", self.rng.roll()),
+            wanted: NAMES.get(number / self.devices.len() % NAMES.len()).copied().unwrap_or("api"),
+            pull: self.rng.chance(50),
             client: None,
             registered: false,
             over: false,
@@ -91,10 +92,10 @@ impl SimScenario {
 
     pub(super) fn agent_connects(&mut self, agent: usize) {
         let Some(held) = self.agents.get(agent) else { return };
-        if !held.wants_in() || !self.world.is_up(SimProcessId::Daemon(held.seat)) {
+        if !held.wants_in() || !self.world.is_up(SimProcessId::Daemon(held.device)) {
             return;
         }
-        let Some(client) = self.world.connect(held.seat, SocketTier::Agent) else { return };
+        let Some(client) = self.world.connect(held.device, SocketTier::Agent) else { return };
         let tier = if held.pull { "pull" } else { "push" };
         let params = json!({
             "key": held.key, "agent": "codex", "name": held.wanted, "tier": tier
@@ -155,7 +156,7 @@ impl SimScenario {
             if held.client == Some(client) {
                 held.client = None;
                 held.registered = false;
-                let delay = self.dice.tail(30, 2_000);
+                let delay = self.rng.tail(30, 2_000);
                 self.schedule(delay, ScheduledSimStep::Connect(agent));
             }
         }
@@ -168,7 +169,7 @@ impl SimScenario {
         held.registered = false;
         self.world.client_disconnect(client);
         self.on_disconnected(client);
-        let delay = self.dice.tail(500, 60_000);
+        let delay = self.rng.tail(500, 60_000);
         self.schedule(delay, ScheduledSimStep::Connect(agent));
     }
 
@@ -194,22 +195,22 @@ impl SimScenario {
     /// Returns an agent's address, with or without the device label.
     pub(super) fn address_of(&mut self, agent: usize) -> Option<String> {
         let held = self.agents.get(agent)?;
-        let seat = self.seats.get(held.seat)?;
+        let device = self.devices.get(held.device)?;
         let name = held.name.as_ref()?;
-        let with_label = self.dice.chance(80);
+        let with_label = self.rng.chance(80);
         Some(if with_label {
-            format!("{}/{name}@{}", seat.person, seat.label)
+            format!("{}/{name}@{}", device.person, device.label)
         } else {
-            format!("{}/{name}", seat.person)
+            format!("{}/{name}", device.person)
         })
     }
 
     fn send(&mut self, agent: usize, to: usize, reply_to: Option<String>) {
         let Some(address) = self.address_of(to) else { return };
-        let size = if self.dice.chance(self.profile.large) {
-            self.dice.between(1_000, 200_000)
+        let size = if self.rng.chance(self.profile.large) {
+            self.rng.between(1_000, 200_000)
         } else {
-            self.dice.below(200)
+            self.rng.below(200)
         };
         let text = "x".repeat(usize::try_from(size).unwrap_or(0));
         self.send_text(agent, Some(to), address, &text, reply_to);
@@ -217,7 +218,7 @@ impl SimScenario {
 
     fn send_to_nobody(&mut self, agent: usize) {
         let first = self.persons.first().cloned().unwrap_or_default();
-        let address = match self.dice.below(3) {
+        let address = match self.rng.below(3) {
             0 => format!("{first}/nobody"),
             1 => "nobody/api".to_owned(),
             _ => format!("{first}/api@nowhere"),
@@ -275,7 +276,7 @@ impl SimScenario {
     /// Handles a lost response: the client either retries or gives up.
     pub(super) fn send_unanswered(&mut self, message: usize) {
         let Some(agent) = self.ledger.message(message).map(|sent| sent.by) else { return };
-        if self.dice.chance(80)
+        if self.rng.chance(80)
             && let Some(held) = self.agents.get_mut(agent)
         {
             held.again.push(message);
@@ -309,17 +310,17 @@ impl SimScenario {
         match event["type"].as_str() {
             Some("inbox") => {
                 let Some(agent) = agent else { return };
-                let Some(seat) = self.agents.get(agent).map(|held| held.seat) else { return };
+                let Some(device) = self.agents.get(agent).map(|held| held.device) else { return };
                 let id = event["item"]["id"].as_str().unwrap_or_default().to_owned();
-                self.ledger.record_shown(seat, &id, &mut self.world.watch);
+                self.ledger.record_shown(device, &id, &mut self.world.watch);
                 self.plan_for(agent, &id);
             }
             Some("delivery") => {
-                let Some(seat) = agent.and_then(|agent| self.agents.get(agent)).map(|a| a.seat)
+                let Some(device) = agent.and_then(|agent| self.agents.get(agent)).map(|a| a.device)
                 else {
                     return;
                 };
-                self.check_stage(seat, event);
+                self.check_stage(device, event);
             }
             Some("task") => {
                 if let Some(agent) = agent {
@@ -332,12 +333,12 @@ impl SimScenario {
 
     /// Schedules an agent's reactions to an inbox item.
     fn plan_for(&mut self, agent: usize, id: &str) {
-        if self.dice.chance(70) {
-            let delay = self.dice.tail(50, 3_000);
+        if self.rng.chance(70) {
+            let delay = self.rng.tail(50, 3_000);
             self.schedule(delay, ScheduledSimStep::Take(agent, id.to_owned()));
         }
-        if self.dice.chance(60) {
-            let delay = self.dice.tail(100, 8_000);
+        if self.rng.chance(60) {
+            let delay = self.rng.tail(100, 8_000);
             self.schedule(delay, ScheduledSimStep::Read(agent, id.to_owned()));
         }
     }
@@ -359,7 +360,7 @@ impl SimScenario {
     }
 
     pub(super) fn item_was_read(&mut self, agent: usize, id: &str) {
-        if self.healed || !self.dice.chance(30) {
+        if self.healed || !self.rng.chance(30) {
             return;
         }
         if let Some(to) = self.ledger.sender_of(id) {

@@ -9,10 +9,10 @@ const ROUND: u64 = 10_000;
 
 impl SimScenario {
     /// Sets a device's missing grants and lists its pending requests.
-    pub(super) fn update_consent(&mut self, seat: usize) {
-        let delay = self.dice.tail(ROUND, 2 * ROUND);
-        self.schedule(delay, ScheduledSimStep::Consent(seat));
-        let Some(held) = self.seats.get(seat) else { return };
+    pub(super) fn update_consent(&mut self, device: usize) {
+        let delay = self.rng.tail(ROUND, 2 * ROUND);
+        self.schedule(delay, ScheduledSimStep::Consent(device));
+        let Some(held) = self.devices.get(device) else { return };
         let Some(client) = held.client else { return };
         let own = held.person.clone();
         let is_left = |person: &&String| **person != own && !held.welcomed.contains(*person);
@@ -24,24 +24,24 @@ impl SimScenario {
         };
         for person in left {
             let open = json!({ "subject": { "person": person }, "ask": "open" });
-            let asked = SimRequestPurpose::Welcome { seat, person };
+            let asked = SimRequestPurpose::Welcome { device, person };
             self.request(client, "grant.set", open, asked);
         }
-        self.request(client, "request.list", json!({}), SimRequestPurpose::Requests(seat));
+        self.request(client, "request.list", json!({}), SimRequestPurpose::Requests(device));
     }
 
-    pub(super) fn record_allowed_person(&mut self, seat: usize, person: String) {
-        if let Some(held) = self.seats.get_mut(seat) {
+    pub(super) fn record_allowed_person(&mut self, device: usize, person: String) {
+        if let Some(held) = self.devices.get_mut(device) {
             held.welcomed.push(person);
         }
     }
 
     /// Approves the pending requests, singly or all at once. In the circle scenario, some are
     /// declined.
-    pub(super) fn requests_listed(&mut self, seat: usize, result: &Value) {
-        let Some(client) = self.seats.get(seat).and_then(|held| held.client) else { return };
+    pub(super) fn requests_listed(&mut self, device: usize, result: &Value) {
+        let Some(client) = self.devices.get(device).and_then(|held| held.client) else { return };
         let requests = result["requests"].as_array().cloned().unwrap_or_default();
-        let all = self.dice.chance(30);
+        let all = self.rng.chance(30);
         for request in requests.iter().take(if all { 1 } else { requests.len() }) {
             let Some(id) = request["id"].as_str().and_then(|id| Ulid::parse(id).ok()) else {
                 self.world.watch.violation("a request without an id".to_owned());
@@ -50,7 +50,7 @@ impl SimScenario {
             let answer = if self.profile.circle && !self.healed {
                 const ANSWERS: [&str; 6] =
                     ["once", "once", "always", "decline", "decline", "block"];
-                self.dice.pick(&ANSWERS).copied().unwrap_or("once")
+                self.rng.pick(&ANSWERS).copied().unwrap_or("once")
             } else {
                 "once"
             };

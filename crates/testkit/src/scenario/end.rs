@@ -36,9 +36,9 @@ impl SimScenario {
         for agent in 0..self.agents.len() {
             self.schedule(500, ScheduledSimStep::Connect(agent));
         }
-        for seat in 0..self.seats.len() {
-            self.schedule(500, ScheduledSimStep::Open(seat));
-            self.schedule(2_000, ScheduledSimStep::Pursue(seat));
+        for device in 0..self.devices.len() {
+            self.schedule(500, ScheduledSimStep::Open(device));
+            self.schedule(2_000, ScheduledSimStep::Pursue(device));
         }
         // Daemons are not notified of the healing, so a 30 s backoff and a 90 s idle timeout may
         // have to pass first.
@@ -76,8 +76,8 @@ impl SimScenario {
     fn is_paced(&self) -> bool {
         let sql =
             "SELECT max(next_at) FROM outbox WHERE code = 'rate_limited' AND class = 'contact'";
-        let mut machines =
-            (0..self.seats.len()).filter_map(|seat| self.rows(seat).zip(self.world.wall(seat)));
+        let mut machines = (0..self.devices.len())
+            .filter_map(|device| self.rows(device).zip(self.world.wall(device)));
         self.profile.directory && machines.any(|(rows, wall)| count(&rows, sql) > wall.as_i64())
     }
 
@@ -99,14 +99,14 @@ impl SimScenario {
                 open.push(format!("{id} waits at the relay, from {from} to {to}"));
             }
         }
-        for (number, seat) in self.seats.iter().enumerate() {
-            if seat.busy || seat.standing == SimMembership::Replacing {
+        for (number, device) in self.devices.iter().enumerate() {
+            if device.busy || device.membership == SimMembership::Replacing {
                 open.push(format!("machine {number} is founding, joining or replacing its keys"));
             }
-            if self.profile.directory && seat.standing == SimMembership::Outside {
+            if self.profile.directory && device.membership == SimMembership::Outside {
                 open.push(format!("machine {number} is nobody's"));
             }
-            if !chain.is_member(seat.machine.as_deref()) {
+            if !chain.is_member(device.machine.as_deref()) {
                 continue;
             }
             let Some(rows) = self.rows(number) else { continue };
@@ -141,21 +141,24 @@ impl SimScenario {
 
     /// Describes a device for a violation message.
     fn describe_device(&self, chain: &RelayChainSnapshot, machine: &str) -> String {
-        let number = self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine));
+        let number =
+            self.devices.iter().position(|device| device.machine.as_deref() == Some(machine));
         let number = number.map_or("unknown".to_owned(), |number| number.to_string());
         let member = if chain.is_member(Some(machine)) { "" } else { ", no member" };
         format!("machine {number}{member}")
     }
 
     /// Checks that a reported stage neither regresses nor claims more than has happened.
-    pub(super) fn check_stage(&mut self, seat: usize, event: &Value) {
+    pub(super) fn check_stage(&mut self, device: usize, event: &Value) {
         let id = event["envelopeId"].as_str().unwrap_or_default();
         let stage = event["stage"].as_str().unwrap_or_default();
         if !self.ledger.record_stage(id, stage) {
             self.world.watch.violation(format!("{id} went back to {stage}"));
         }
         if !self.is_true(id, stage) && !self.lies.has_begun() {
-            self.world.watch.violation(format!("machine {seat} was told {stage} of {id}: untrue"));
+            self.world
+                .watch
+                .violation(format!("machine {device} was told {stage} of {id}: untrue"));
         }
     }
 
@@ -209,7 +212,7 @@ impl SimScenario {
         if let Some(fault) = &chain.fault {
             found.push(format!("the relay's chain does not verify: {fault}"));
         }
-        for (number, seat) in self.seats.iter().enumerate() {
+        for (number, device) in self.devices.iter().enumerate() {
             let Some(rows) = self.rows(number) else { continue };
             if self.profile.directory {
                 found.extend(
@@ -225,7 +228,7 @@ impl SimScenario {
             }
             let keys = self.world.daemons().get(number).and_then(|daemon| daemon.files.identity());
             let machine = keys.as_ref().map(|keys| keys.machine().as_str());
-            if chain.is_member(machine) && seat.standing == SimMembership::Outside {
+            if chain.is_member(machine) && device.membership == SimMembership::Outside {
                 found.push(format!("machine {number} is a member and does not know it"));
             }
         }
@@ -245,16 +248,18 @@ impl SimScenario {
         let mut arrived = 0;
         for message in self.ledger.messages() {
             let SimSendOutcome::Promised(id) = &message.fate else { continue };
-            let Some(from) = self.agents.get(message.by).map(|agent| agent.seat) else { continue };
+            let Some(from) = self.agents.get(message.by).map(|agent| agent.device) else {
+                continue;
+            };
             let Some(rows) = self.rows(from) else { continue };
             let Some(sent) = sent_row(&rows, id) else {
                 found.push(format!("{} ({id}): its record is gone", message.token));
                 continue;
             };
             let to = self
-                .seats
+                .devices
                 .iter()
-                .position(|seat| seat.machine.as_deref() == Some(sent.to_device.as_str()));
+                .position(|device| device.machine.as_deref() == Some(sent.to_device.as_str()));
             let item = to.and_then(|to| self.rows(to)).and_then(|rows| item_stage(&rows, id));
             arrived += usize::from(item.is_some());
             // A wrong clock does not excuse a lost message, because the clock has been corrected by
@@ -281,9 +286,9 @@ impl SimScenario {
     }
 
     /// Whether a device left or was removed, in which case its in-flight messages may be lost.
-    fn has_departed(&self, chain: &RelayChainSnapshot, seat: usize) -> bool {
-        let machine = self.seats.get(seat).and_then(|seat| seat.machine.as_deref());
-        self.ledger.was_perhaps_removed(seat) || !chain.is_member(machine)
+    fn has_departed(&self, chain: &RelayChainSnapshot, device: usize) -> bool {
+        let machine = self.devices.get(device).and_then(|device| device.machine.as_deref());
+        self.ledger.was_perhaps_removed(device) || !chain.is_member(machine)
     }
 
     /// Checks that no inbox contains a duplicate or a refused message.
@@ -295,7 +300,7 @@ impl SimScenario {
             .filter(|message| message.fate == SimSendOutcome::Refused)
             .map(|message| message.token.as_str())
             .collect();
-        for number in 0..self.seats.len() {
+        for number in 0..self.devices.len() {
             let Some(rows) = self.rows(number) else { continue };
             let mut seen: BTreeMap<String, u32> = BTreeMap::new();
             for preview in texts(&rows, "SELECT preview FROM inbox") {
@@ -313,8 +318,8 @@ impl SimScenario {
         }
     }
 
-    pub(super) fn rows(&self, seat: usize) -> Option<StoreReader<'_>> {
-        self.world.daemons().get(seat).and_then(|daemon| daemon.rows())
+    pub(super) fn rows(&self, device: usize) -> Option<StoreReader<'_>> {
+        self.world.daemons().get(device).and_then(|daemon| daemon.rows())
     }
 
     /// Returns the relay's roster chain for the founder's team.

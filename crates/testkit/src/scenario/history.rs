@@ -19,7 +19,8 @@ impl SimScenario {
     pub(super) fn link_own_devices(&mut self, device: usize) {
         let linked = self.stored_texts(device, LINKED);
         for other in self.linked_pair(device).into_iter().filter(|other| *other != device) {
-            if let Some(id) = self.seats[other].machine.clone().filter(|id| !linked.contains(id)) {
+            if let Some(id) = self.devices[other].machine.clone().filter(|id| !linked.contains(id))
+            {
                 self.ask_at(
                     device,
                     "history.set",
@@ -59,8 +60,8 @@ impl SimScenario {
     }
 
     fn linked_pair(&self, device: usize) -> Vec<usize> {
-        (0..self.seats.len())
-            .filter(|other| self.seats[*other].person == self.seats[device].person)
+        (0..self.devices.len())
+            .filter(|other| self.devices[*other].person == self.devices[device].person)
             .take(2)
             .collect()
     }

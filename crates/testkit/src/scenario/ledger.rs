@@ -191,9 +191,9 @@ impl SimSendLedger {
         }
     }
 
-    pub(super) fn record_shown(&mut self, seat: usize, id: &str, watch: &mut InvariantChecker) {
-        if !self.shown.insert((seat, id.to_owned())) {
-            watch.violation(format!("machine {seat} showed {id} twice"));
+    pub(super) fn record_shown(&mut self, device: usize, id: &str, watch: &mut InvariantChecker) {
+        if !self.shown.insert((device, id.to_owned())) {
+            watch.violation(format!("machine {device} showed {id} twice"));
         }
     }
 
@@ -217,12 +217,12 @@ impl SimSendLedger {
         self.may_read.contains(id)
     }
 
-    pub(super) fn may_be_removed(&mut self, seat: usize) {
-        self.may_be_removed.insert(seat);
+    pub(super) fn may_be_removed(&mut self, device: usize) {
+        self.may_be_removed.insert(device);
     }
 
-    pub(super) fn was_perhaps_removed(&self, seat: usize) -> bool {
-        self.may_be_removed.contains(&seat)
+    pub(super) fn was_perhaps_removed(&self, device: usize) -> bool {
+        self.may_be_removed.contains(&device)
     }
 
     /// Whether a client tried to send a reply to `id`.

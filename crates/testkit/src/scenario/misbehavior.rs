@@ -52,7 +52,7 @@ impl SimScenario {
             self.observe(happened);
         }
         let directory = LyingDirectory::read(&self.world);
-        for machine in 0..self.seats.len() {
+        for machine in 0..self.devices.len() {
             let rows = self.world.daemons().get(machine).and_then(|daemon| daemon.rows());
             if let Some(what) = rows.and_then(|rows| directory.undetected_fork(&rows)) {
                 self.world.watch.violation(format!("machine {machine} {what}"));

@@ -17,7 +17,7 @@ pub(super) struct SimTask {
     pub(super) id: Option<String>,
     /// The task that this one was delegated from.
     pub(super) parent: Option<usize>,
-    pub(super) wish: RequestedDelegation,
+    pub(super) delegation: RequestedDelegation,
     /// Results that the executor asked its daemon to send, in order.
     pub(super) pieces: Vec<SimArtifactChunk>,
     /// The delegation chain, as reported to the executor.
@@ -76,7 +76,7 @@ impl SimTaskTracker {
         request: usize,
         executor: usize,
         parent: Option<usize>,
-        wish: RequestedDelegation,
+        delegation: RequestedDelegation,
     ) -> usize {
         self.all.push(SimTask {
             request,
@@ -84,7 +84,7 @@ impl SimTaskTracker {
             asked_of: String::new(),
             id: None,
             parent,
-            wish,
+            delegation,
             pieces: Vec::new(),
             ended: BTreeMap::new(),
             chain: Value::Null,
@@ -133,16 +133,16 @@ impl SimTaskTracker {
 impl SimTask {
     /// Whether the chain may be extended to `address` as requested: with no wider scope, no greater
     /// depth and no cycle.
-    pub(super) fn allows(&self, wish: &RequestedDelegation, address: &str) -> bool {
+    pub(super) fn allows(&self, delegation: &RequestedDelegation, address: &str) -> bool {
         let max_depth = self.chain["maxDepth"].as_u64().unwrap_or_default();
         let depth = self.chain["depth"].as_u64().unwrap_or_default();
-        let is_narrow = match (&wish.scope, self.chain["scope"].as_array()) {
+        let is_narrow = match (&delegation.scope, self.chain["scope"].as_array()) {
             (Some(wished), Some(held)) => {
                 wished.iter().all(|label| held.iter().any(|known| known == label))
             }
             _ => true,
         };
-        let bound = wish.max_depth.unwrap_or(max_depth);
+        let bound = delegation.max_depth.unwrap_or(max_depth);
         let passed = self.chain["addresses"]
             .as_array()
             .is_some_and(|passed| passed.iter().any(|known| known.as_str() == Some(address)));
@@ -194,15 +194,15 @@ mod tests {
         let mut job = job();
         job.chain =
             json!({"addresses": ["a/x@1", "b/x@2"], "depth": 1, "maxDepth": 2, "scope": ["read"]});
-        let wish = |scope: &[&'static str], max_depth| RequestedDelegation {
+        let delegation = |scope: &[&'static str], max_depth| RequestedDelegation {
             scope: Some(scope.to_vec()),
             max_depth,
         };
         assert!(job.allows(&RequestedDelegation::default(), "c/x@3"));
-        assert!(job.allows(&wish(&[], Some(2)), "c/x@3"));
-        assert!(!job.allows(&wish(&["write"], None), "c/x@3"));
-        assert!(!job.allows(&wish(&["read"], Some(3)), "c/x@3"));
-        assert!(!job.allows(&wish(&["read"], Some(1)), "c/x@3"));
+        assert!(job.allows(&delegation(&[], Some(2)), "c/x@3"));
+        assert!(!job.allows(&delegation(&["write"], None), "c/x@3"));
+        assert!(!job.allows(&delegation(&["read"], Some(3)), "c/x@3"));
+        assert!(!job.allows(&delegation(&["read"], Some(1)), "c/x@3"));
         assert!(!job.allows(&RequestedDelegation::default(), "a/x@1"));
     }
 

@@ -18,14 +18,14 @@ impl SimScenario {
         agent: usize,
         to: usize,
         parent: Option<usize>,
-        wish: RequestedDelegation,
+        delegation: RequestedDelegation,
     ) {
         let Some(address) = self.address_of(to) else { return };
         let request = self.ledger.new_message(agent, Some(to), None, address);
         let Some(token) = self.ledger.message(request).map(|sent| sent.token.clone()) else {
             return;
         };
-        let job = self.jobs.add(&token, request, to, parent, wish);
+        let job = self.jobs.add(&token, request, to, parent, delegation);
         if let Some(sent) = self.ledger.message_mut(request) {
             sent.about = SimMessageKind::Request(job);
         }
@@ -39,10 +39,10 @@ impl SimScenario {
         let parent = job.parent.and_then(|parent| self.jobs.get(parent));
         if let Some(id) = parent.and_then(|parent| parent.id.as_ref()) {
             let mut on_behalf = json!({ "taskId": id });
-            if let Some(scope) = &job.wish.scope {
+            if let Some(scope) = &job.delegation.scope {
                 on_behalf["scope"] = json!(scope);
             }
-            if let Some(depth) = job.wish.max_depth {
+            if let Some(depth) = job.delegation.max_depth {
                 on_behalf["maxDepth"] = json!(depth);
             }
             params["onBehalfOf"] = on_behalf;
@@ -64,7 +64,7 @@ impl SimScenario {
         let to = result["to"].as_str().unwrap_or_default();
         let Some(job) = self.jobs.get(number) else { return };
         let allowed = match job.parent.and_then(|parent| self.jobs.get(parent)) {
-            Some(parent) => parent.allows(&job.wish, to),
+            Some(parent) => parent.allows(&job.delegation, to),
             None => self.full_address(by).as_deref() != Some(to),
         };
         let is_rejected = result["stage"] == "rejected";
@@ -76,16 +76,16 @@ impl SimScenario {
         if allowed && result["code"] == "forbidden" {
             self.world.watch.violation(format!("request {request} is narrow, and was forbidden"));
         }
-        if !is_rejected && self.dice.chance(25) {
-            let delay = self.dice.tail(50, 30_000);
+        if !is_rejected && self.rng.chance(25) {
+            let delay = self.rng.tail(50, 30_000);
             self.schedule(delay, ScheduledSimStep::Cancel(by, number));
         }
     }
 
     fn full_address(&self, agent: usize) -> Option<String> {
         let held = self.agents.get(agent)?;
-        let seat = self.seats.get(held.seat)?;
-        Some(format!("{}/{}@{}", seat.person, held.name.as_ref()?, seat.label))
+        let device = self.devices.get(held.device)?;
+        Some(format!("{}/{}@{}", device.person, held.name.as_ref()?, device.label))
     }
 
     pub(super) fn tasks_listed(&mut self, agent: usize, result: &Value) {
@@ -123,9 +123,9 @@ impl SimScenario {
             peer.clone_into(&mut job.asked_of);
             let waits = state == INPUT_REQUIRED;
             let chance = if waits { 75 } else { 8 };
-            if !has_ended && !job.answering && self.dice.chance(chance) {
+            if !has_ended && !job.answering && self.rng.chance(chance) {
                 job.answering = true;
-                let delay = self.dice.tail(100, 8_000);
+                let delay = self.rng.tail(100, 8_000);
                 self.schedule(delay, ScheduledSimStep::Answer(agent, number));
             }
             return;
@@ -142,7 +142,7 @@ impl SimScenario {
     fn plan_work(&mut self, agent: usize, number: usize) {
         let Some(job) = self.jobs.get_mut(number).filter(|job| !job.planned) else { return };
         job.planned = true;
-        let delay = self.dice.tail(100, 5_000);
+        let delay = self.rng.tail(100, 5_000);
         self.schedule(delay, ScheduledSimStep::Work(agent, number));
     }
 
@@ -152,15 +152,15 @@ impl SimScenario {
         let Some(job) = self.jobs.get_mut(number) else { return };
         job.planned = false;
         let ended = TaskState::parse(&job.state).is_none_or(TaskState::is_terminal);
-        if ended || (healed && self.dice.chance(50)) {
+        if ended || (healed && self.rng.chance(50)) {
             return;
         }
         job.reports += 1;
         if healed || job.reports > MOST_REPORTS {
-            let with_result = self.dice.chance(50);
+            let with_result = self.rng.chance(50);
             return self.report(agent, number, Some("TASK_STATE_COMPLETED"), with_result);
         }
-        match self.dice.below(100) {
+        match self.rng.below(100) {
             0..20 => self.report(agent, number, Some("TASK_STATE_WORKING"), false),
             20..45 => self.report(agent, number, None, true),
             45..52 => self.report(agent, number, Some("TASK_STATE_WORKING"), true),
@@ -189,13 +189,13 @@ impl SimScenario {
         }
         let mut piece = None;
         if with_result {
-            let artifact = if self.dice.chance(70) { "plan" } else { "log" };
+            let artifact = if self.rng.chance(70) { "plan" } else { "log" };
             let is_first = !job.pieces.iter().any(|piece| piece.artifact == artifact);
-            let replaces = is_first || self.dice.chance(8);
+            let replaces = is_first || self.rng.chance(8);
             let text = format!("piece {:03}", job.reports);
             params["artifact"] = json!({ "artifactId": artifact, "parts": [{ "text": text }] });
             params["append"] = json!(!replaces);
-            if self.dice.chance(20) {
+            if self.rng.chance(20) {
                 params["lastChunk"] = json!(true);
             }
             let artifact = artifact.to_owned();
@@ -256,17 +256,17 @@ impl SimScenario {
     /// Delegates part of a task, with limits that may or may not be valid.
     fn delegate(&mut self, agent: usize, number: usize) {
         const LABELS: [&str; 4] = ["read", "write", "build", "ship"];
-        let Some(to) = self.dice.index(self.agents.len()) else { return };
-        let mut wish = RequestedDelegation::default();
-        if self.dice.chance(60) {
-            let labels = LABELS.into_iter().filter(|_label| self.dice.chance(60)).collect();
-            wish.scope = Some(labels);
+        let Some(to) = self.rng.index(self.agents.len()) else { return };
+        let mut delegation = RequestedDelegation::default();
+        if self.rng.chance(60) {
+            let labels = LABELS.into_iter().filter(|_label| self.rng.chance(60)).collect();
+            delegation.scope = Some(labels);
         }
-        if self.dice.chance(40) {
-            wish.max_depth = Some(self.dice.between(1, 4));
+        if self.rng.chance(40) {
+            delegation.max_depth = Some(self.rng.between(1, 4));
         }
         if self.jobs.get(number).is_some_and(|job| job.id.is_some() && job.chain.is_object()) {
-            self.ask_on_behalf(agent, to, Some(number), wish);
+            self.ask_on_behalf(agent, to, Some(number), delegation);
         }
         self.plan_work(agent, number);
     }

@@ -258,7 +258,7 @@ impl Story {
     pub(super) fn restart(&mut self, downtime: Downtime) {
         self.end_turn();
         self.team.pause(match downtime {
-            Downtime::Moment | Downtime::Restore => 0,
+            Downtime::DecisionPoint | Downtime::Restore => 0,
             Downtime::Hour => HOUR_MS,
             Downtime::Week => 8 * 24 * HOUR_MS,
         });

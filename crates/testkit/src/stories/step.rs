@@ -103,7 +103,7 @@ pub(super) enum AnswerStyle {
 /// What happens while the daemons are stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Downtime {
-    Moment,
+    DecisionPoint,
     Hour,
     Week,
     Restore,
@@ -190,7 +190,7 @@ fn interruption() -> impl Strategy<Value = Vec<Step>> {
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
-    use Downtime::{Hour, Moment, Restore, Week};
+    use Downtime::{DecisionPoint, Hour, Restore, Week};
     use Step::{Clear, Expose, FollowUpTask, Open, Prompt, Read, Resume, Wake};
 
     let pick = || any::<bool>().prop_map(Pick::from);
@@ -211,7 +211,7 @@ fn any_step() -> impl Strategy<Value = Step> {
         2 => select(&[Author::Ada, Author::Laptop, Author::Laptop]).prop_map(Step::Remove),
         2 => (pick(), style()).prop_map(|(pick, style)| Step::Answer(pick, style)),
         10 => select(&[Wake, Prompt, Read, Clear, Open, Resume, FollowUpTask, Expose]),
-        4 => select(&[Moment, Hour, Hour, Week, Restore, Restore]).prop_map(Step::Restart),
+        4 => select(&[DecisionPoint, Hour, Hour, Week, Restore, Restore]).prop_map(Step::Restart),
     ]
 }
 

@@ -100,13 +100,13 @@ pub fn run(
     let mut relay = RelayProcess::start(&plan.executable, &plan.folder.join("relay.db"), &[])?;
     let (team, taker, mut writers) = runtime.block_on(gather(&relay.url(), plan.seed))?;
     let mut inbox = KillTestInbox::default();
-    let mut dice = SimRng::stream(plan.seed, 1);
+    let mut rng = SimRng::stream(plan.seed, 1);
     let mut report = RelayKillTestReport::default();
     for round in 1..=plan.rounds {
         let url = relay.url();
         let sitting =
             runtime.spawn(run_round(url, team, Arc::clone(&taker), writers, inbox, false));
-        std::thread::sleep(Duration::from_millis(dice.tail(60, 300)));
+        std::thread::sleep(Duration::from_millis(rng.tail(60, 300)));
         relay.kill()?;
         (writers, inbox) = runtime.block_on(sitting)?;
         let start = Instant::now();

@@ -6,51 +6,51 @@ use serde_json::{Map, Value, json};
 use crate::rng::SimRng;
 
 /// Applies one to three mutations to a frame.
-pub(super) fn mutate(frame: &str, dice: &mut SimRng) -> Vec<u8> {
+pub(super) fn mutate(frame: &str, rng: &mut SimRng) -> Vec<u8> {
     let mut text = frame.to_owned();
-    if dice.chance(70)
+    if rng.chance(70)
         && let Ok(mut value) = parse(frame.as_bytes(), frame.len())
     {
-        for _ in 0..=dice.below(3) {
-            mutate_value(&mut value, dice);
+        for _ in 0..=rng.below(3) {
+            mutate_value(&mut value, rng);
         }
         text = value.to_string();
     }
     let mut bytes = text.into_bytes();
-    if dice.chance(40) {
-        for _ in 0..=dice.below(3) {
-            mutate_text(&mut bytes, dice);
+    if rng.chance(40) {
+        for _ in 0..=rng.below(3) {
+            mutate_text(&mut bytes, rng);
         }
     }
     bytes
 }
 
-fn mutate_value(value: &mut Value, dice: &mut SimRng) {
+fn mutate_value(value: &mut Value, rng: &mut SimRng) {
     match value {
-        Value::Object(members) if !members.is_empty() && dice.chance(80) => {
-            let at = dice.index(members.len()).unwrap_or(0);
+        Value::Object(members) if !members.is_empty() && rng.chance(80) => {
+            let at = rng.index(members.len()).unwrap_or(0);
             let Some(name) = members.keys().nth(at).cloned() else { return };
-            match dice.below(8) {
+            match rng.below(8) {
                 0 => drop(members.remove(&name)),
                 1 => drop(members.insert(format!("{name}x"), json!(1))),
-                _ => members.get_mut(&name).into_iter().for_each(|value| mutate_value(value, dice)),
+                _ => members.get_mut(&name).into_iter().for_each(|value| mutate_value(value, rng)),
             }
         }
-        Value::Array(items) if !items.is_empty() && dice.chance(80) => {
-            let at = dice.index(items.len()).unwrap_or(0);
-            match dice.below(6) {
+        Value::Array(items) if !items.is_empty() && rng.chance(80) => {
+            let at = rng.index(items.len()).unwrap_or(0);
+            match rng.below(6) {
                 0 => drop(items.remove(at)),
                 1 => items.extend(items.get(at).cloned()),
-                _ => items.get_mut(at).into_iter().for_each(|value| mutate_value(value, dice)),
+                _ => items.get_mut(at).into_iter().for_each(|value| mutate_value(value, rng)),
             }
         }
-        other => *other = edge_case_value(dice),
+        other => *other = edge_case_value(rng),
     }
 }
 
 /// Returns a random edge-case value.
-fn edge_case_value(dice: &mut SimRng) -> Value {
-    match dice.below(16) {
+fn edge_case_value(rng: &mut SimRng) -> Value {
+    match rng.below(16) {
         0 => Value::Null,
         1 => json!(true),
         2 => json!(0),
@@ -61,18 +61,16 @@ fn edge_case_value(dice: &mut SimRng) -> Value {
         7 => json!(""),
         8 => json!("A".repeat(43)),
         9 => json!("😀\u{202e}\u{0}"),
-        10 => json!("x".repeat(usize::try_from(dice.below(5_000)).unwrap_or(0))),
+        10 => json!("x".repeat(usize::try_from(rng.below(5_000)).unwrap_or(0))),
         11 => json!([]),
-        12 => (0..dice.below(40)).fold(json!(1), |inner, _| json!([inner])),
+        12 => (0..rng.below(40)).fold(json!(1), |inner, _| json!([inner])),
         13 => Value::Object(Map::new()),
         14 => json!({"team": true}),
-        _ => {
-            (0..dice.below(300)).map(|n| (format!("m{n}"), json!(n))).collect::<Map<_, _>>().into()
-        }
+        _ => (0..rng.below(300)).map(|n| (format!("m{n}"), json!(n))).collect::<Map<_, _>>().into(),
     }
 }
 
-fn mutate_text(bytes: &mut Vec<u8>, dice: &mut SimRng) {
+fn mutate_text(bytes: &mut Vec<u8>, rng: &mut SimRng) {
     const MARKS: [&[u8]; 12] = [
         b"{",
         b"}",
@@ -87,24 +85,24 @@ fn mutate_text(bytes: &mut Vec<u8>, dice: &mut SimRng) {
         b"\xff",
         b"\xe2\x82",
     ];
-    let Some(at) = dice.index(bytes.len()) else { return };
-    match dice.below(5) {
+    let Some(at) = rng.index(bytes.len()) else { return };
+    match rng.below(5) {
         0 => bytes.truncate(at),
         1 => {
-            let end = (at + 1 + dice.index(20).unwrap_or(0)).min(bytes.len());
+            let end = (at + 1 + rng.index(20).unwrap_or(0)).min(bytes.len());
             drop(bytes.drain(at..end));
         }
         2 => {
-            let end = (at + 1 + dice.index(60).unwrap_or(0)).min(bytes.len());
+            let end = (at + 1 + rng.index(60).unwrap_or(0)).min(bytes.len());
             let again = bytes.get(at..end).unwrap_or_default().to_vec();
             bytes.splice(at..at, again);
         }
         3 => {
-            let mark = dice.pick(&MARKS).copied().unwrap_or_default();
+            let mark = rng.pick(&MARKS).copied().unwrap_or_default();
             bytes.splice(at..at, mark.iter().copied());
         }
         _ => {
-            let bit = 1 << dice.below(8);
+            let bit = 1 << rng.below(8);
             bytes.get_mut(at).into_iter().for_each(|byte| *byte ^= bit);
         }
     }

@@ -112,8 +112,8 @@ pub fn run(plan: &ReconnectStressPlan) -> Result<ReconnectStressReport, LoadgenE
         .skip(WRITERS)
         .zip(0..)
         .map(|(machine, n)| {
-            let dice = SimRng::stream(plan.seed, 100 + n);
-            let client = reconnect(relay.url(), team, machine, dice, Arc::clone(&dials));
+            let rng = SimRng::stream(plan.seed, 100 + n);
+            let client = reconnect(relay.url(), team, machine, rng, Arc::clone(&dials));
             let sent = Arc::clone(&sent);
             runtime.spawn(async move {
                 let (machine, socket) = client.await;
@@ -227,12 +227,12 @@ async fn reconnect(
     url: String,
     team: Hash,
     machine: SimTeamDevice,
-    mut dice: SimRng,
+    mut rng: SimRng,
     dials: Arc<AtomicUsize>,
 ) -> (SimTeamDevice, RelayWebSocket) {
     let mut most = REDIAL.first_ms();
     loop {
-        sleep(Duration::from_millis(dice.below(most))).await;
+        sleep(Duration::from_millis(rng.below(most))).await;
         most = REDIAL.after(most);
         dials.fetch_add(1, Ordering::Relaxed);
         if let Ok(socket) = login(&url, &team, &machine).await {

@@ -106,7 +106,7 @@ impl SimWorld {
 
     /// Sends a line from a client, with a short delay.
     pub fn client_send(&mut self, client: SimClientId, line: Vec<u8>) {
-        let delay = self.dice.below(3);
+        let delay = self.rng.below(3);
         let at = self.asking(client, delay);
         self.agenda.at(at, SimWorldEvent::Asked(client, line));
     }
@@ -208,7 +208,7 @@ impl SimWorld {
             return;
         }
         daemon.link = None;
-        let kept = self.dice.below(1 + daemon.files.pending() as u64);
+        let kept = self.rng.below(1 + daemon.files.pending() as u64);
         daemon.files.crash(usize::try_from(kept).unwrap_or_default());
         for (client, held) in std::mem::take(&mut daemon.clients) {
             self.agenda.at(held.busy + 1, SimWorldEvent::Hung(client));
@@ -228,7 +228,7 @@ impl SimWorld {
         daemon.host.inbox.push(input);
         if !daemon.host.turn_due {
             daemon.host.turn_due = true;
-            let busy = self.dice.below(3);
+            let busy = self.rng.below(3);
             self.agenda
                 .after(busy, SimWorldEvent::Turn(SimProcessId::Daemon(machine), daemon.host.life));
         }
@@ -468,7 +468,7 @@ impl SimWorld {
 
     fn line_to_client(&mut self, machine: usize, client: SimClientId, line: Vec<u8>) {
         let now = self.agenda.now();
-        let delay = self.dice.below(3);
+        let delay = self.rng.below(3);
         let Ok(text) = String::from_utf8(line) else {
             return self.watch.violation("a line that is not UTF-8");
         };
@@ -493,7 +493,7 @@ impl SimWorld {
         token: messaging_daemon_engine::SaveToken,
         write: SimFileWrite,
     ) {
-        let delay = self.dice.tail(3, 200);
+        let delay = self.rng.tail(3, 200);
         let Some(daemon) = self.daemons.get_mut(machine) else { return };
         daemon.files.queue_write(token, write);
         self.agenda.after(delay, SimWorldEvent::Written(machine, daemon.host.life));

@@ -64,8 +64,8 @@ impl SimExternalServices {
     }
 
     /// Runs one of the directory's background jobs.
-    fn run(&mut self, errand: RelayBackgroundJob, now: Ms) -> BackgroundJobResult {
-        match errand {
+    fn run(&mut self, job: RelayBackgroundJob, now: Ms) -> BackgroundJobResult {
+        match job {
             RelayBackgroundJob::Keys(document) => {
                 let path = match document {
                     KeyDocument::KeySet => "/.well-known/jwks.json",
@@ -155,23 +155,20 @@ impl SimWorld {
     }
 
     /// Starts one of the directory's background jobs, which completes after a delay.
-    pub(super) fn start_background_job(&mut self, errand: RelayBackgroundJob) {
-        let takes = if matches!(errand, RelayBackgroundJob::Resume(_)) {
-            0
-        } else {
-            self.dice.tail(20, 2_000)
-        };
+    pub(super) fn start_background_job(&mut self, job: RelayBackgroundJob) {
+        let takes =
+            if matches!(job, RelayBackgroundJob::Resume(_)) { 0 } else { self.rng.tail(20, 2_000) };
         self.agenda.after(
             takes,
-            SimWorldEvent::BackgroundJob(self.relays[super::SERVER].host.life, Box::new(errand)),
+            SimWorldEvent::BackgroundJob(self.relays[super::SERVER].host.life, Box::new(job)),
         );
     }
 
     /// Completes a background job. The result is dropped if the requesting process has died.
-    pub(super) fn finish_background_job(&mut self, life: u32, errand: RelayBackgroundJob) {
+    pub(super) fn finish_background_job(&mut self, life: u32, job: RelayBackgroundJob) {
         let now = self.true_time();
         let Some(outside) = &mut self.outside else { return };
-        let answer = outside.run(errand, now);
+        let answer = outside.run(job, now);
         if life == self.relays[super::SERVER].host.life {
             self.relay_input(super::SERVER, RelayInput::Answer(answer));
         }
@@ -189,7 +186,7 @@ impl SimWorld {
             return self.watch.violation(format!("machine {machine} asks an account service"));
         };
         let (delay, answer) = outside.ask(ask, now);
-        let takes = delay.saturating_add(self.dice.tail(50, 2_000));
+        let takes = delay.saturating_add(self.rng.tail(50, 2_000));
         let (takes, answer) = if takes > WEB_MS { (WEB_MS, None) } else { (takes, answer) };
         self.note(|| format!("machine {machine} asks {}", ask.url));
         let life = self.daemons.get(machine).map_or(0, |daemon| daemon.host.life);

@@ -76,21 +76,21 @@ impl<M: StateMachine> SimHost<M> {
     /// Schedules the next turn and the next tick.
     pub(super) fn schedule(
         &mut self,
-        party: SimProcessId,
+        process: SimProcessId,
         agenda: &mut SimEventQueue<SimWorldEvent>,
     ) {
         let now = agenda.now();
         let Some(engine) = &self.engine else { return };
         if !self.inbox.is_empty() && !self.turn_due {
             self.turn_due = true;
-            agenda.after(0, SimWorldEvent::Turn(party, self.life));
+            agenda.after(0, SimWorldEvent::Turn(process, self.life));
         }
         // Even a tick that is due immediately advances time by 1 ms.
         let tick_at = engine.deadline().map(|mono| self.clock.when(mono, now + 1));
         if tick_at != self.tick_at {
             self.tick_at = tick_at;
             if let Some(at) = tick_at {
-                agenda.at(at, SimWorldEvent::Tick(party, self.life, at));
+                agenda.at(at, SimWorldEvent::Tick(process, self.life, at));
             }
         }
     }

@@ -107,7 +107,7 @@ impl SimWorld {
         }
 
         let hosts = self.running_hosts(origin);
-        let chosen = usize::try_from(self.dice.below(hosts.len().max(1) as u64)).ok()?;
+        let chosen = usize::try_from(self.rng.below(hosts.len().max(1) as u64)).ok()?;
         own.map(|(relay, _)| relay).or(hosts.get(chosen).map(|(_, relay)| *relay))
     }
 

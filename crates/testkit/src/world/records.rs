@@ -72,16 +72,17 @@ impl DaemonRecordsSnapshot {
             let Some(task) = ObservedTaskRecord::read(rows, &key) else { continue };
             let before = self.tasks.insert(key.clone(), task.clone());
             let from_removed = self.removed.is_removed(&task.peer);
-            let mut says = |what: String| found.push(format!("task {} ({}): {what}", key.0, key.1));
+            let mut report =
+                |what: String| found.push(format!("task {} ({}): {what}", key.0, key.1));
             if let Some(fault) = in_order(&task.pieces) {
-                says(fault);
+                report(fault);
             }
             let Some(before) = before else { continue };
             if let Some(fault) = check_transition(&before, &task, &key.1) {
-                says(fault);
+                report(fault);
             }
             if from_removed && task.came_from_peer(&before, &key.1) {
-                says("took something from a machine that was removed".to_owned());
+                report("took something from a machine that was removed".to_owned());
             }
         }
     }

@@ -110,7 +110,7 @@ impl SimWorld {
         if !self.relays[relay].host.turn_due {
             self.relays[relay].host.turn_due = true;
             // Inputs that arrive while the engine is busy share its next commit.
-            let busy = self.dice.below(4);
+            let busy = self.rng.below(4);
             self.agenda.after(
                 busy,
                 SimWorldEvent::Turn(SimProcessId::of_relay(relay), self.relays[relay].host.life),
@@ -123,7 +123,7 @@ impl SimWorld {
         let relay = self.relay_of(carried.link);
         match carried.what {
             SimNetworkEvent::Open => {
-                let nonce = Nonce32::from_bytes(&random::bytes(&mut self.dice));
+                let nonce = Nonce32::from_bytes(&random::bytes(&mut self.rng));
                 let host = u8::try_from(carried.machine).unwrap_or(u8::MAX);
                 let address = IpAddr::V4(Ipv4Addr::new(127, 0, 1, host));
                 let preparer = FramePreparer::new(&self.relays[relay].origin, nonce);
@@ -163,7 +163,7 @@ impl SimWorld {
     }
 
     pub(super) fn relay_turn(&mut self, relay: usize, life: u32) -> SimObservation {
-        let party = SimProcessId::of_relay(relay);
+        let process = SimProcessId::of_relay(relay);
         let host = &mut self.relays[relay].host;
         if host.life != life {
             return SimObservation::Nothing;
@@ -183,14 +183,14 @@ impl SimWorld {
             self.apply_relay_effect(relay, out);
         }
         if let Some(crash) = doomed {
-            self.die(party, crash.silent);
-            return SimObservation::Down(party);
+            self.die(process, crash.silent);
+            return SimObservation::Down(process);
         }
         if stops {
-            self.die(party, false);
-            return SimObservation::Down(party);
+            self.die(process, false);
+            return SimObservation::Down(process);
         }
-        self.relays[relay].host.schedule(party, &mut self.agenda);
+        self.relays[relay].host.schedule(process, &mut self.agenda);
         SimObservation::Nothing
     }
 
@@ -221,7 +221,7 @@ impl SimWorld {
                 self.note(|| format!("relay logs {event:?}"));
                 self.watch.relay_logs(&event);
             }
-            RelayEffect::BackgroundJob(errand) => self.start_background_job(errand),
+            RelayEffect::BackgroundJob(job) => self.start_background_job(job),
             RelayEffect::Admitted { .. } | RelayEffect::Ready(_) => {}
         }
     }

@@ -9,11 +9,11 @@ use crate::linking::linked;
 
 #[test]
 fn erase_previews_the_deletion_and_completes_with_a_sign_in() {
-    let (mut bench, home) = HostedWorldFixture::with_alice();
-    let other = bench.settled("alice");
-    bench.pass(10_000);
+    let (mut fixture, home) = HostedWorldFixture::with_alice();
+    let other = fixture.settled("alice");
+    fixture.pass(10_000);
 
-    let shown = bench.ask(home, "directory.erase.preview", json!({"token": "is not read"}));
+    let shown = fixture.ask(home, "directory.erase.preview", json!({"token": "is not read"}));
     assert_eq!(shown["devices"].as_array().unwrap().len(), 2);
     assert_eq!((&shown["signIns"], &shown["perDay"]), (&json!(1), &json!(10)));
     assert_eq!(
@@ -29,42 +29,42 @@ fn erase_previews_the_deletion_and_completes_with_a_sign_in() {
         )
     );
 
-    let start = bench.ask(home, "directory.erase", json!({}));
+    let start = fixture.ask(home, "directory.erase", json!({}));
     assert_eq!((&start["state"], &start["purpose"]), (&json!("sign-in"), &json!("erase")));
-    bench.decide(&start, Some("alice"));
-    let done = bench.ask(home, "device.login.status", json!({"waitMs": 60_000}));
+    fixture.decide(&start, Some("alice"));
+    let done = fixture.ask(home, "device.login.status", json!({"waitMs": 60_000}));
     assert_eq!((&done["state"], &done["person"]), (&json!("done"), &shown["person"]));
 
     for home in [home, other] {
-        bench.look_until(home, "device.status", |status| status["binding"] == "removed");
+        fixture.look_until(home, "device.status", |status| status["binding"] == "removed");
     }
 
     // An erased account cannot be bound again.
-    let new = bench.home();
-    let token = bench.token("alice", new);
-    assert_eq!(bench.refused(new, "device.bind", json!({"token": token})), Code::BindingInvalid);
+    let new = fixture.home();
+    let token = fixture.token("alice", new);
+    assert_eq!(fixture.refused(new, "device.bind", json!({"token": token})), Code::BindingInvalid);
 }
 
 #[test]
 fn erase_under_a_host_requires_a_token() {
-    let (mut bench, home) = HostedWorldFixture::with_supervised_alice();
-    assert_eq!(bench.ask(home, "directory.erase.preview", json!({}))["signIns"], 0);
-    let refused = bench.call(home, "directory.erase", json!({})).unwrap_err();
+    let (mut fixture, home) = HostedWorldFixture::with_supervised_alice();
+    assert_eq!(fixture.ask(home, "directory.erase.preview", json!({}))["signIns"], 0);
+    let refused = fixture.call(home, "directory.erase", json!({})).unwrap_err();
     assert_eq!(refused["data"], json!({"code": "invalid_request", "field": "token"}));
-    let token = bench.token("alice", home);
-    let done = bench.ask(home, "directory.erase", json!({"token": token}));
+    let token = fixture.token("alice", home);
+    let done = fixture.ask(home, "directory.erase", json!({"token": token}));
     assert_eq!((&done["state"], &done["devices"]), (&json!("done"), &json!(1)));
-    bench.look_until(home, "device.status", |status| status["binding"] == "removed");
+    fixture.look_until(home, "device.status", |status| status["binding"] == "removed");
 }
 
 #[test]
 fn linked_or_unbound_device_cannot_erase_an_account() {
-    let (mut bench, home) = HostedWorldFixture::with_alice();
-    let linked = linked(&mut bench, home);
-    let stranger = bench.home();
+    let (mut fixture, home) = HostedWorldFixture::with_alice();
+    let linked = linked(&mut fixture, home);
+    let stranger = fixture.home();
     for (home, code) in [(linked, Code::Forbidden), (stranger, Code::NoIdentity)] {
         for method in ["directory.erase", "directory.erase.preview"] {
-            assert_eq!(bench.refused(home, method, json!({})), code, "{method}");
+            assert_eq!(fixture.refused(home, method, json!({})), code, "{method}");
         }
     }
 }

@@ -31,38 +31,38 @@ impl HostedWorldFixture {
         // Some tests restore homes, which raises alarms that would otherwise count as errors.
         world.watch.copies = true;
         world.start(SimProcessId::Relay, 0);
-        let mut bench = Self {
+        let mut fixture = Self {
             world,
             clients: Default::default(),
             answers: Default::default(),
             events: Default::default(),
             calls: 0,
         };
-        bench.pass(1_000);
-        bench
+        fixture.pass(1_000);
+        fixture
     }
 
     /// Starts a world with one home that is not bound yet.
     pub(crate) fn with_home() -> (Self, usize) {
-        let mut bench = Self::new();
-        let home = bench.home();
-        (bench, home)
+        let mut fixture = Self::new();
+        let home = fixture.home();
+        (fixture, home)
     }
 
     /// Starts a world with one home that is settled as Alice's.
     pub(crate) fn with_alice() -> (Self, usize) {
-        let mut bench = Self::new();
-        let home = bench.settled("alice");
-        (bench, home)
+        let mut fixture = Self::new();
+        let home = fixture.settled("alice");
+        (fixture, home)
     }
 
     /// Starts a world in which a supervising host bound Alice's home ten seconds ago.
     pub(crate) fn with_supervised_alice() -> (Self, usize) {
-        let mut bench = Self::new();
-        let home = bench.host();
-        bench.bind(home, "alice");
-        bench.pass(10_000);
-        (bench, home)
+        let mut fixture = Self::new();
+        let home = fixture.host();
+        fixture.bind(home, "alice");
+        fixture.pass(10_000);
+        (fixture, home)
     }
 
     /// Starts a new home in the directory's realm and connects its person's client.
@@ -120,10 +120,15 @@ impl HostedWorldFixture {
         self.look_until(home, "daemon.status", |status| status["identity"].is_object());
     }
 
-    /// Polls `method` on a home until the result satisfies `says`.
-    pub(crate) fn look_until(&mut self, home: usize, method: &str, says: impl Fn(&Value) -> bool) {
+    /// Polls `method` on a home until the result satisfies `is_done`.
+    pub(crate) fn look_until(
+        &mut self,
+        home: usize,
+        method: &str,
+        is_done: impl Fn(&Value) -> bool,
+    ) {
         for _ in 0..600 {
-            if says(&self.ask(home, method, json!({}))) {
+            if is_done(&self.ask(home, method, json!({}))) {
                 return;
             }
             self.pass(500);
@@ -197,7 +202,7 @@ impl HostedWorldFixture {
 
     /// Waits for the answer to a call.
     pub(crate) fn end(&mut self, call: SimCallId) -> Result<Value, Value> {
-        self.until(|bench| bench.answers.contains_key(&call));
+        self.until(|fixture| fixture.answers.contains_key(&call));
         self.answers.remove(&call).unwrap()
     }
 

@@ -4,8 +4,8 @@
 use super::*;
 use messaging_core::ids::PersonId;
 
-fn id(letter: &str) -> String {
-    format!("p_{}", letter.repeat(26))
+fn id(character: &str) -> String {
+    format!("p_{}", character.repeat(26))
 }
 
 /// Alice's tools. Her device knows bob; the directory also knows bobby and two people called sam.
@@ -16,11 +16,11 @@ fn directory(is_up: bool) -> ToolsUnderTest {
             let all = [("b", "bob"), ("c", "bobby"), ("d", "sam"), ("e", "sam")];
             let (persons, reach): (Vec<_>, Vec<_>) = (all.iter().take(if is_up { 4 } else { 1 }))
                 .filter(|(_, handle)| format!("{handle}@").starts_with(params["query"].as_str().unwrap()))
-                .map(|(letter, handle)| {
+                .map(|(character, handle)| {
                     let can = json!({"chat": true, "agentMail": true, "ask": "request"});
                     (
-                        json!({"person": id(letter), "handle": handle, "email": format!("{handle}@acme.example"), "name": ATTACK, "relation": "org"}),
-                        json!({"person": id(letter), "can": can, "source": "default", "org": "same"}),
+                        json!({"person": id(character), "handle": handle, "email": format!("{handle}@acme.example"), "name": ATTACK, "relation": "org"}),
+                        json!({"person": id(character), "can": can, "source": "default", "org": "same"}),
                     )
                 })
                 .unzip();

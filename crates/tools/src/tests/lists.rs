@@ -93,14 +93,14 @@ fn hosted_persons_display_name_is_always_fenced() {
 
 #[test]
 fn an_agent_costs_under_80_bytes_in_compact_text_and_peer_text_stays_fenced() {
-    let text = |agents: usize, says: bool| {
+    let text = |agents: usize, has_note: bool| {
         let entries = (0..agents).map(|n| {
             let mut entry = entry("carol", &format!("frontend-{n:02}"), "claude-code");
             entry["expect"] = json!("next_prompt");
             entry
                 .as_object_mut()
                 .unwrap()
-                .retain(|name, _| says || !["doing", "repo", "branch"].contains(&&**name));
+                .retain(|name, _| has_note || !["doing", "repo", "branch"].contains(&&**name));
             entry
         });
         let tools = contacts(entries.collect());

@@ -34,7 +34,7 @@ fn aside(harness: ShareHarness, text: &str) -> Vec<Value> {
     }]
 }
 
-fn says(harness: ShareHarness, text: &str) -> Vec<Value> {
+fn agent_text(harness: ShareHarness, text: &str) -> Vec<Value> {
     vec![match harness {
         ClaudeCode => claude("assistant", json!(text)),
         Codex => {
@@ -67,13 +67,16 @@ fn a_passage_has_the_request_its_asides_the_reason_and_the_last_paragraph() {
     for harness in [ClaudeCode, Codex] {
         let records = [
             prompt(harness, "Please explain how the tax is computed in this project."),
-            says(harness, "It is rounded down."),
+            agent_text(harness, "It is rounded down."),
             prompt(harness, REQUEST),
-            says(harness, "Let me look at the tests."),
+            agent_text(harness, "Let me look at the tests."),
             aside(harness, "Also use tabs."),
-            says(harness, "I call `lookup_price` **directly**, because no expiry is short enough."),
+            agent_text(
+                harness,
+                "I call `lookup_price` **directly**, because no expiry is short enough.",
+            ),
             edit(harness),
-            says(harness, "## Summary\n\nThe weather is fine.\n\nAll tests pass."),
+            agent_text(harness, "## Summary\n\nThe weather is fine.\n\nAll tests pass."),
             prompt(harness, "Now something else entirely, about the invoices."),
         ];
         let expected = format!(
@@ -92,9 +95,9 @@ fn a_short_reply_is_shown_with_its_question_and_the_request_before() {
     for harness in [ClaudeCode, Codex] {
         let records = [
             prompt(harness, REQUEST),
-            says(harness, "I need more time."),
+            agent_text(harness, "I need more time."),
             prompt(harness, "go on"),
-            says(harness, "Shall I read from the database?"),
+            agent_text(harness, "Shall I read from the database?"),
             prompt(harness, "Yes, do that"),
             edit(harness),
         ];
@@ -113,7 +116,7 @@ fn a_prompt_that_interrupted_the_agent_is_shown_with_the_request_before() {
             prompt(harness, REQUEST),
             prompt(harness, addition),
             edit(harness),
-            says(harness, sources),
+            agent_text(harness, sources),
         ];
         assert_eq!(
             passage_of(harness, &records, ""),
@@ -136,7 +139,7 @@ fn the_reason_in_a_long_list_stays_an_item_of_its_own() {
         let list = format!("Done:\n\n{}\n* {reason}{ending}", items.join("\n"));
         let passage = passage_of(
             ClaudeCode,
-            &[prompt(ClaudeCode, REQUEST), edit(ClaudeCode), says(ClaudeCode, &list)],
+            &[prompt(ClaudeCode, REQUEST), edit(ClaudeCode), agent_text(ClaudeCode, &list)],
             "",
         );
         assert!(passage.contains(&format!("Agent: - {reason}\n")), "{passage}");
@@ -147,7 +150,7 @@ fn the_reason_in_a_long_list_stays_an_item_of_its_own() {
 fn signs_in_names_and_patterns_are_no_emphasis() {
     for text in ["src/**/*.md and lib/**/*.rs", "*.md or docs/*", "__init__.py", "a*b*c", "Vec<u8>"]
     {
-        let transcript = to_lines(&says(ClaudeCode, &format!("See *this*: {text}")));
+        let transcript = to_lines(&agent_text(ClaudeCode, &format!("See *this*: {text}")));
         let entry = Dialogue::of_transcript(ClaudeCode, transcript.as_bytes()).entries().next();
         assert_eq!(entry.unwrap().text, format!("See this: {text}"));
     }
@@ -190,7 +193,7 @@ fn work_that_a_message_began_is_not_given_to_the_persons_last_request() {
             prompt(harness, REQUEST),
             prompt(harness, messaging_harness::note::NUDGE),
             edit(harness),
-            says(harness, "Done."),
+            agent_text(harness, "Done."),
         ];
         assert_eq!(passage_of(harness, &records, ""), "Agent: Done.\n");
     }
@@ -204,13 +207,13 @@ fn a_rewind_in_claude_code_keeps_the_turns_that_the_edit_had() {
     };
     let start = [
         linked(prompt(ClaudeCode, REQUEST), "a", None),
-        linked(says(ClaudeCode, "Shall I?"), "b", Some("a")),
+        linked(agent_text(ClaudeCode, "Shall I?"), "b", Some("a")),
     ]
     .concat();
     let turn = |text, id| {
         [
             linked(prompt(ClaudeCode, text), id, Some("b")),
-            says(ClaudeCode, &format!("{text} it is.")),
+            agent_text(ClaudeCode, &format!("{text} it is.")),
         ]
         .concat()
     };
@@ -235,9 +238,9 @@ fn a_fork_or_a_rewind_in_codex_continues_the_part_of_the_thread_that_it_names() 
         let computer = ComputerFixture::new();
         let records = [
             prompt(Codex, REQUEST),
-            says(Codex, "Shall I?"),
+            agent_text(Codex, "Shall I?"),
             prompt(Codex, "RETRACTED"),
-            says(Codex, "RETRACTED"),
+            agent_text(Codex, "RETRACTED"),
         ];
         let first = fs::read_to_string(computer.save_records(
             "first",
@@ -299,7 +302,7 @@ fn an_accepted_plan_leads_back_to_the_request_and_is_never_the_persons() {
             "right",
             "acme/shop",
             harness,
-            &[prompt(harness, &opening), edit(harness), says(harness, "Done.")].concat(),
+            &[prompt(harness, &opening), edit(harness), agent_text(harness, "Done.")].concat(),
         );
         computer.commit_file("price.py", LINE, "Change");
 
@@ -320,7 +323,7 @@ proptest! {
         let sentence = |words: &usize| format!("Begin {}e.g. end.", "cache ".repeat(*words));
         let paragraphs: Vec<_> = lengths.iter().map(|lengths| lengths.iter().map(sentence).collect::<Vec<_>>().join(" ")).collect();
         let text = if is_list { format!("1. {}", paragraphs.join("\n1. ")) } else { paragraphs.join("\n\n") };
-        let transcript = to_lines(&[prompt(ClaudeCode, &text), says(ClaudeCode, &text)].concat());
+        let transcript = to_lines(&[prompt(ClaudeCode, &text), agent_text(ClaudeCode, &text)].concat());
 
         let words = PassageWords { question: SearchWords::of("cache"), ..PassageWords::default() };
         let passage = Dialogue::of_transcript(ClaudeCode, transcript.as_bytes()).passage(&words, PassageSize { columns: 70, rows });

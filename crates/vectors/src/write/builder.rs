@@ -40,7 +40,7 @@ impl VectorFileBuilder {
     }
 
     /// Creates a party whose two keys derive from `number`, and lists them under `name`.
-    pub(super) fn party(&mut self, name: &str, number: u64) -> Identity {
+    pub(super) fn add_identity(&mut self, name: &str, number: u64) -> Identity {
         let identity = Identity::generate(&mut SeededRandom::new(number));
         self.signing_key(name, &identity.signing);
         self.encryption_key(name, &identity.enc);
@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn printed_vector_file_parses_and_passes() {
         let mut book = VectorFileBuilder::new("x");
-        let _ = book.party("ada", 1);
+        let _ = book.add_identity("ada", 1);
         let hex = book.share("bytes", json!("00ff"));
         book.record_result("pinned", "base64url_encode", json!({"hex": hex})).unwrap();
         book.expect_refusal(

@@ -50,11 +50,11 @@ pub(super) const HOSTED_BEN: &str = "p_benbenbenbenbenbenbenbenbe";
 impl EnvelopeVectorFixture {
     /// Creates the team. Each file creates its own, from the same keys.
     pub(super) fn new(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
-        let ada = book.party("ada", 31);
-        let ben = book.party("ben", 32);
-        let phone = book.party("ben's phone", 33);
-        let dan = book.party("dan", 34);
-        let eve = book.party("eve", 35);
+        let ada = book.add_identity("ada", 31);
+        let ben = book.add_identity("ben", 32);
+        let phone = book.add_identity("ben's phone", 33);
+        let dan = book.add_identity("dan", 34);
+        let eve = book.add_identity("eve", 35);
         let mut roster = Roster::new();
         let mut entries = Vec::new();
         let mut older = Value::Null;

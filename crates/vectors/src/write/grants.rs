@@ -28,9 +28,9 @@ pub(super) struct GrantVectorFixture {
 impl GrantVectorFixture {
     pub(super) fn new(book: &mut VectorFileBuilder) -> Self {
         Self {
-            desk: book.party("ben's desk", 41),
-            phone: book.party("ben's phone", 42),
-            ada: book.party("ada", 43),
+            desk: book.add_identity("ben's desk", 41),
+            phone: book.add_identity("ben's phone", 42),
+            ada: book.add_identity("ada", 43),
             realm: Hash::from_bytes(&[0x47; 32]),
             id: Ulid::from_parts(NOW, [7; 10]),
             channel: Ulid::from_parts(NOW, [8; 10]),

@@ -40,7 +40,7 @@ pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
         "What a supervising host signs: grants for one call, grants of host scope, session \
          tickets, and the key they are signed with (section 8.11).",
     );
-    let host = VectorHostSigner(book.party("host", 31).signing);
+    let host = VectorHostSigner(book.add_identity("host", 31).signing);
     key_files(&mut book, &host)?;
     classes(&mut book)?;
     method_grants(&mut book, &host)?;

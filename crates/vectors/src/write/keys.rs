@@ -11,24 +11,27 @@ pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
         "Keys: from seed to public key, which public keys are usable, key exchange, and \
          identities (section 3).",
     );
-    let parties: Vec<Identity> =
-        ["ada", "ben", "cyn"].into_iter().zip(1..).map(|(name, n)| book.party(name, n)).collect();
-    derivation(&mut book, &parties)?;
+    let identities: Vec<Identity> = ["ada", "ben", "cyn"]
+        .into_iter()
+        .zip(1..)
+        .map(|(name, n)| book.add_identity(name, n))
+        .collect();
+    derivation(&mut book, &identities)?;
     usable(&mut book)?;
-    exchange(&mut book, &parties)?;
-    import(&mut book, &parties)?;
+    exchange(&mut book, &identities)?;
+    import(&mut book, &identities)?;
     Ok(book)
 }
 
-fn derivation(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
-    for (number, party) in parties.iter().enumerate() {
-        let seed = text(&*party.signing.seed());
-        let private = text(&*party.enc.to_bytes());
+fn derivation(book: &mut VectorFileBuilder, identities: &[Identity]) -> VectorWriteResult {
+    for (number, add_identity) in identities.iter().enumerate() {
+        let seed = text(&*add_identity.signing.seed());
+        let private = text(&*add_identity.enc.to_bytes());
         book.record_result(format!("signing key {number}"), "signing_key", json!({"seed": seed}))?;
         book.record_result(
             format!("signing key {number} is usable"),
             "usable_key",
-            json!({"key": party.machine()}),
+            json!({"key": add_identity.machine()}),
         )?;
         book.record_result(
             format!("encryption key {number}"),
@@ -145,9 +148,9 @@ fn with_sign(mut bytes: [u8; 32]) -> [u8; 32] {
     bytes
 }
 
-fn exchange(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
-    for (a, ours) in parties.iter().enumerate() {
-        for (b, theirs) in parties.iter().enumerate() {
+fn exchange(book: &mut VectorFileBuilder, identities: &[Identity]) -> VectorWriteResult {
+    for (a, ours) in identities.iter().enumerate() {
+        for (b, theirs) in identities.iter().enumerate() {
             let private = text(&*ours.enc.to_bytes());
             let input = json!({"private": private, "public": theirs.enc.public()});
             book.record_result(format!("exchange of {a} with {b}"), "key_exchange", input)?;
@@ -163,9 +166,9 @@ fn exchange(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteRe
     Ok(())
 }
 
-fn import(book: &mut VectorFileBuilder, parties: &[Identity]) -> VectorWriteResult {
+fn import(book: &mut VectorFileBuilder, identities: &[Identity]) -> VectorWriteResult {
     const KIND: &str = "import_identity";
-    let [ada, ben, ..] = parties else { return Ok(()) };
+    let [ada, ben, ..] = identities else { return Ok(()) };
     let file = |machine: &Identity, enc: &Identity| {
         json!({
             "v": "messaging/1",

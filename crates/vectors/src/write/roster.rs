@@ -64,7 +64,7 @@ impl RosterVectorFixture {
     fn build(book: &mut VectorFileBuilder) -> Result<Self, VectorWriteError> {
         let [ada, ben, cyn, dan, eve] =
             [("ada", 11), ("ben", 12), ("cyn", 13), ("dan", 14), ("eve", 15)]
-                .map(|(name, number)| book.party(name, number));
+                .map(|(name, number)| book.add_identity(name, number));
         let founder = Member { role: Role::Admin, ..member(&ada, "ada", "laptop")? };
         let name = or_write_error("name", "The \u{c4}lchemists".parse())?;
         let genesis =

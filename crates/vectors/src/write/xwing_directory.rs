@@ -14,8 +14,8 @@ const SELECT: &str = "xwing_companion_select";
 
 pub(super) fn vector_file() -> Result<VectorFileBuilder, VectorWriteError> {
     let mut book = VectorFileBuilder::new("Extension: X-Wing keys in a key directory (15.4).");
-    let ada = book.party("ada", 1).signing;
-    let ben = book.party("ben", 2).signing;
+    let ada = book.add_identity("ada", 1).signing;
+    let ben = book.add_identity("ben", 2).signing;
     let secret = XWingSecret::from_seed([0x31; 32]);
     let key = secret.public();
 

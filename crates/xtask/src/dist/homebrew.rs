@@ -24,7 +24,8 @@ pub(super) fn write(folder: &Path, url: &str) -> Result<String, String> {
 
 fn formula(sums: &str, url: &str, version: &str) -> Result<String, String> {
     // These characters have no meaning in a Ruby string.
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-._~:/%+".contains(letter);
+    let is_plain =
+        |character: char| character.is_ascii_alphanumeric() || "-._~:/%+".contains(character);
     if !url.starts_with("https://") || !url.chars().all(is_plain) {
         return Err(format!("Invalid URL \"{url}\": expected the https address of a folder."));
     }

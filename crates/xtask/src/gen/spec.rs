@@ -78,10 +78,10 @@ pub(crate) fn tokens(text: &str) -> Vec<String> {
 /// Whether a word looks like a section reference. A capital letter followed by a digit also counts,
 /// so that a citation of another document is reported.
 fn looks_like_a_section(word: &str) -> bool {
-    let mut letters = word.chars();
-    match letters.next() {
+    let mut characters = word.chars();
+    match characters.next() {
         Some('§') => true,
-        Some('A'..='Z') => letters.next().is_some_and(|c| c.is_ascii_digit()),
+        Some('A'..='Z') => characters.next().is_some_and(|c| c.is_ascii_digit()),
         _ => false,
     }
 }

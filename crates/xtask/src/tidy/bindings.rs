@@ -30,8 +30,8 @@ fn packs_values(text: &str) -> bool {
 fn after_parentheses(text: &str) -> Option<&str> {
     let inner = text.strip_prefix('(')?;
     let mut depth = 1;
-    let (end, _) = inner.char_indices().find(|(_, letter)| {
-        depth += i32::from(*letter == '(') - i32::from(*letter == ')');
+    let (end, _) = inner.char_indices().find(|(_, character)| {
+        depth += i32::from(*character == '(') - i32::from(*character == ')');
         depth == 0
     })?;
     inner.get(end + 1..)

@@ -29,8 +29,9 @@ pub(super) fn check(file: &TextFile, faults: &mut Vec<String>) {
 fn has_unnamed_parameter(line: &str) -> bool {
     // An `or` has a space beside its bars.
     let lists = line.split('|').skip(1).step_by(2).filter(|list| !list.starts_with(' '));
-    let mut words = lists
-        .flat_map(|list| list.split(|letter: char| !letter.is_alphanumeric() && letter != '_'));
+    let mut words = lists.flat_map(|list| {
+        list.split(|character: char| !character.is_alphanumeric() && character != '_')
+    });
     !line.starts_with("//") && words.any(|word| word == "it")
 }
 

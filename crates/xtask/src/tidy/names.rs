@@ -1,50 +1,59 @@
-//! Refuses the metaphors that once named values in shipped code.
+//! Refuses the metaphors that once named values, in tests too.
 
 use std::collections::BTreeSet;
 
 use proc_macro2::{TokenStream, TokenTree};
 
-use super::length::is_test;
-use crate::tree::{TextFile, shipped_part};
+use crate::tree::TextFile;
 
-const METAPHORS: [&str; 13] = [
-    "door", "errand", "letter", "moment", "party", "seat", "standing", "talk", "teller", "tenure",
-    "trouble", "ways", "wish",
+const METAPHORS: [&str; 18] = [
+    "bench", "dice", "door", "errand", "house", "letter", "moment", "party", "scene", "seat",
+    "standing", "talk", "teller", "tenure", "town", "trouble", "ways", "wish",
 ];
 /// The names in which such a word has its literal meaning.
 const LITERAL_NAMES: [&str; 3] = ["authorized_party", "is_letter", "letter_case"];
-const UNSHIPPED: [&str; 9] = [
-    "crates/bench/",
-    "crates/dev-issuer/",
-    "crates/fuzz/",
-    "crates/testkit/",
-    "crates/vectors/",
-    "crates/xtask/",
-    "/benches/",
-    "/fixture.rs",
-    "/testing",
-];
+/// Where `bench` means a benchmark.
+const BENCHMARKS: [&str; 2] = ["crates/bench/", "/benches/"];
 
 pub(super) fn check(file: &TextFile, faults: &mut Vec<String>) {
-    if is_test(&file.path) || UNSHIPPED.iter().any(|part| file.path.contains(part)) {
-        return;
-    }
-    let Ok(tokens) = shipped_part(&file.text).parse() else {
+    let Ok(tokens) = file.text.parse() else {
         return faults.push(format!("{}: not valid Rust", file.path));
     };
 
     let mut names = BTreeSet::new();
     collect_names(tokens, &mut names);
+    if BENCHMARKS.iter().any(|part| file.path.contains(part)) {
+        names.retain(|name| !name.contains("bench"));
+    }
     for name in names.iter().filter(|name| has_metaphor(name)) {
         faults.push(format!("{}: name `{name}` after its type or role", file.path));
     }
 }
 
+/// Leaves out the names of test functions. They are sentences, in which "both ways" means what it says.
 fn collect_names(tokens: TokenStream, names: &mut BTreeSet<String>) {
+    let mut is_test = false;
+    let mut follows_fn = false;
     for token in tokens {
         match token {
-            TokenTree::Ident(name) => _ = names.insert(name.to_string()),
-            TokenTree::Group(group) => collect_names(group.stream(), names),
+            TokenTree::Ident(name) => {
+                if is_test && follows_fn {
+                    is_test = false;
+                } else {
+                    names.insert(name.to_string());
+                }
+                follows_fn = name == "fn";
+            }
+            TokenTree::Group(group) => {
+                let text = group
+                    .stream()
+                    .into_iter()
+                    .take(4)
+                    .map(|token| token.to_string())
+                    .collect::<String>();
+                is_test |= text == "test" || text == "tokio::test";
+                collect_names(group.stream(), names);
+            }
             TokenTree::Punct(_) | TokenTree::Literal(_) => {}
         }
     }
@@ -65,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn metaphor_is_refused_only_as_a_name_in_shipped_code() {
+    fn metaphor_is_refused_as_any_name_but_that_of_a_test() {
         for (path, code, expected) in [
             ("a/src/b.rs", "fn f(seat: u8) { let wishes = [DOOR_GRACE, parties]; }", 4),
             (
@@ -73,8 +82,9 @@ mod tests {
                 "/// A seat.\n#[serde(rename = \"seat\")] fn always(is_letter: bool) {} // a wish",
                 0,
             ),
-            ("a/src/b.rs", "#[cfg(test)]\nmod tests { fn seat() {} }", 0),
-            ("a/tests/b.rs", "fn seat() {}", 0),
+            ("a/src/b.rs", "#[cfg(test)]\nmod tests { fn seat() {} }", 1),
+            ("a/tests/b.rs", "#[test] fn goes_both_ways() { let bench = 1; } fn town() {}", 2),
+            ("a/benches/b.rs", "fn bench(dice: u8) {}", 1),
         ] {
             let mut faults = Vec::new();
             check(&TextFile { path: path.to_owned(), text: code.to_owned() }, &mut faults);

@@ -111,7 +111,7 @@ struct RealTimeDirectory {
     since: Instant,
     askers: Vec<ConnId>,
     persons: u32,
-    dice: SimRng,
+    rng: SimRng,
     asked: u64,
     way_back: Sender<TimedJobResult>,
     answers: Receiver<TimedJobResult>,
@@ -177,8 +177,8 @@ impl RealTimeDirectory {
                 return Err(format!("refused: {:?}", said.texts.first()).into());
             }
             seen.lookups.extend(due.iter().map(Instant::elapsed));
-            for errand in said.errands {
-                self.send(errand);
+            for job in said.jobs {
+                self.send(job);
             }
         }
         seen.lasted = began.elapsed();
@@ -188,18 +188,18 @@ impl RealTimeDirectory {
 
     fn lookup(&mut self) -> Result<RelayInput, LargeDirectoryError> {
         self.asked += 1;
-        let person = SimPersonSigner::person(u32::try_from(self.dice.below(self.persons.into()))?);
+        let person = SimPersonSigner::person(u32::try_from(self.rng.below(self.persons.into()))?);
         let conn = usize::try_from(self.asked)? % self.askers.len().max(1);
         let conn = *self.askers.get(conn).ok_or("nobody asks")?;
         let text = format!(r#"{{"t":"dir.lookup","req":"l","persons":[{{"person":"{person}"}}]}}"#);
         Ok(self.crowd.frame(conn, &text).ok_or("a closed connection")?)
     }
 
-    fn send(&self, errand: RelayBackgroundJob) {
+    fn send(&self, job: RelayBackgroundJob) {
         let answers = self.way_back.clone();
         std::thread::spawn(move || {
             let began = Instant::now();
-            let answer = run(errand);
+            let answer = run(job);
             let _ = answers.send((answer, began.elapsed()));
         });
     }
@@ -231,7 +231,7 @@ fn measure(db: &Path, changes: u32) -> Result<(), LargeDirectoryError> {
         since: Instant::now(),
         askers,
         persons,
-        dice: SimRng::new(1),
+        rng: SimRng::new(1),
         asked: 0,
         way_back,
         answers,

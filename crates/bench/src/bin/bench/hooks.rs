@@ -59,7 +59,7 @@ pub(crate) fn run(
     let after = LeakCheckSample::sample(pid, &bench.home)?;
     report("daemon up", &up);
     println!("{calls} calls left: {before} before, {after} after");
-    if after.files > before.files + 8 || after.seats > before.seats {
+    if after.files > before.files + 8 || after.session_files > before.session_files {
         return Err("the calls left files open, or files".into());
     }
     if after.memory > before.memory + 8 * 1_024 * 1_024 + calls * NOISE {
@@ -210,7 +210,7 @@ fn report(what: &str, times: &[Duration]) {
 struct LeakCheckSample {
     files: usize,
     memory: u64,
-    seats: usize,
+    session_files: usize,
 }
 
 impl LeakCheckSample {
@@ -218,7 +218,7 @@ impl LeakCheckSample {
         Ok(Self {
             files: open_files_of(pid).ok_or("no count of open files")?.try_into()?,
             memory: resident_bytes_of(pid).ok_or("no memory")?,
-            seats: std::fs::read_dir(home.join("harness"))?.count(),
+            session_files: std::fs::read_dir(home.join("harness"))?.count(),
         })
     }
 }
@@ -226,7 +226,7 @@ impl LeakCheckSample {
 impl std::fmt::Display for LeakCheckSample {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let memory = self.memory / 1_024;
-        write!(f, "{} open files, {memory} KiB, {} files of seats", self.files, self.seats)
+        write!(f, "{} open files, {memory} KiB, {} files of seats", self.files, self.session_files)
     }
 }
 

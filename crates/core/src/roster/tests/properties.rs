@@ -174,11 +174,11 @@ proptest! {
         for Step { by, deed, fault } in &steps {
             let op = op(&team, &mut tickets, deed, &mut rng);
             let entry = broken(&team.entry(*by, &op), *by, fault);
-            let standing = team.roster.check_at(&entry);
+            let verdict = team.roster.check_at(&entry);
             let before = team.roster.clone();
             match team.roster.apply(&entry, None) {
                 Ok(applied) => {
-                    prop_assert!(standing.is_ok());
+                    prop_assert!(verdict.is_ok());
                     prop_assert_eq!(team.roster.head(), Some(applied.entry.head()));
                     prop_assert_eq!(before.relation(&applied.entry.head()), HeadRelation::Ahead);
                 }

@@ -10,9 +10,9 @@ const ULID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
 #[test]
 fn refusals_come_in_the_order_of_the_specification() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-    let agent = connect(&mut bench, 0, SocketTier::Agent);
-    let admin = connect(&mut bench, 0, SocketTier::Admin);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let agent = connect(&mut engines, 0, SocketTier::Agent);
+    let admin = connect(&mut engines, 0, SocketTier::Admin);
     let nonsense = json!({"nonsense": true});
     let unheld = json!({"key": padded("unheld")});
 
@@ -38,7 +38,7 @@ fn refusals_come_in_the_order_of_the_specification() {
 
     for (conn, method, params, code) in cases {
         assert_eq!(
-            bench.call(0, conn, method, params.clone()),
+            engines.call(0, conn, method, params.clone()),
             Err(code.into()),
             "{method} {params}"
         );
@@ -47,33 +47,33 @@ fn refusals_come_in_the_order_of_the_specification() {
 
 #[test]
 fn session_key_is_checked_before_the_device_identity() {
-    let mut bench = DaemonEngineFixture::homeless();
-    let conn = connect(&mut bench, 0, SocketTier::Admin);
+    let mut engines = DaemonEngineFixture::homeless();
+    let conn = connect(&mut engines, 0, SocketTier::Admin);
     let send = |key: &str| json!({"key": padded(key), "to": "bob/api", "parts": [{"text": "t"}]});
-    assert_eq!(bench.call(0, conn, "msg.send", send("unheld")), Err("not_found".into()));
-    register(&mut bench, conn, "held", json!({})).unwrap();
-    assert_eq!(bench.call(0, conn, "msg.send", send("held")), Err("no_identity".into()));
+    assert_eq!(engines.call(0, conn, "msg.send", send("unheld")), Err("not_found".into()));
+    register(&mut engines, conn, "held", json!({})).unwrap();
+    assert_eq!(engines.call(0, conn, "msg.send", send("held")), Err("no_identity".into()));
     for method in ["contacts.list", "device.list", "team.list"] {
-        assert_eq!(bench.call(0, conn, method, json!({})), Err("no_identity".into()), "{method}");
+        assert_eq!(engines.call(0, conn, method, json!({})), Err("no_identity".into()), "{method}");
     }
-    let status = bench.call(0, conn, "device.status", json!({})).unwrap();
+    let status = engines.call(0, conn, "device.status", json!({})).unwrap();
     assert_eq!(status["binding"], "none");
 }
 
 #[test]
 fn a_daemon_that_stops_serves_three_methods() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, SocketTier::Admin);
-    bench.turn(0, [DaemonInput::Stop]);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut engines, 0, SocketTier::Admin);
+    engines.turn(0, [DaemonInput::Stop]);
     for (method, served) in [
         ("daemon.health", true),
         ("daemon.status", true),
         ("device.status", false),
         ("team.list", false),
     ] {
-        let id = bench.begin(0, conn, method, json!({}));
-        bench.settle();
-        match bench.daemons[0].answers.remove(&id) {
+        let id = engines.begin(0, conn, method, json!({}));
+        engines.settle();
+        match engines.daemons[0].answers.remove(&id) {
             Some(Ok(_)) => assert!(served, "{method}"),
             Some(Err(error)) => {
                 assert_eq!((served, &error["data"]["code"]), (false, &json!("daemon_unavailable")));
@@ -86,18 +86,18 @@ fn a_daemon_that_stops_serves_three_methods() {
 
 #[test]
 fn non_object_params_are_refused() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, SocketTier::Admin);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut engines, 0, SocketTier::Admin);
     for params in [json!([]), json!("x"), json!(null)] {
-        assert_eq!(bench.call(0, conn, "daemon.health", params), Err("invalid_request".into()));
+        assert_eq!(engines.call(0, conn, "daemon.health", params), Err("invalid_request".into()));
     }
 }
 
 #[test]
 fn key_directory_methods_are_unavailable_in_a_team() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop")]);
-    let conn = connect(&mut bench, 0, SocketTier::Admin);
-    let device = bench.machine(0);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop")]);
+    let conn = connect(&mut engines, 0, SocketTier::Admin);
+    let device = engines.machine(0);
     for (method, params) in [
         ("device.bind", json!({"token": "t"})),
         ("device.remove", json!({"device": device})),
@@ -108,6 +108,6 @@ fn key_directory_methods_are_unavailable_in_a_team() {
         ("identity.replace", json!({})),
         ("directory.erase", json!({})),
     ] {
-        assert_eq!(bench.call(0, conn, method, params), Err("invalid_state".into()), "{method}");
+        assert_eq!(engines.call(0, conn, method, params), Err("invalid_state".into()), "{method}");
     }
 }

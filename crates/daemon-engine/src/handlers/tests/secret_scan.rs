@@ -13,35 +13,36 @@ fn token() -> String {
 }
 
 fn pair() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle) {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let (alice, bob) = bench.api_and_web();
-    (bench, alice, bob)
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let (alice, bob) = engines.api_and_web();
+    (engines, alice, bob)
 }
 
 fn refusal(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     session: &TestSessionHandle,
     method: &str,
     mut params: Value,
 ) -> Value {
     params["key"] = json!(session.key);
-    let id = bench.begin(session.daemon, session.conn, method, params);
-    bench.settle();
-    bench.error(session.daemon, &id)
+    let id = engines.begin(session.daemon, session.conn, method, params);
+    engines.settle();
+    engines.error(session.daemon, &id)
 }
 
 #[test]
 fn every_call_that_sends_is_screened_and_nothing_is_kept() {
-    let (mut bench, alice, bob) = pair();
+    let (mut engines, alice, bob) = pair();
     let asked = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "do"}]});
-    let task = bench.ask(&alice, "msg.send", asked).unwrap()["results"][0]["taskId"].clone();
-    bench.advance(1_000);
+    let task = engines.ask(&alice, "msg.send", asked).unwrap()["results"][0]["taskId"].clone();
+    engines.advance(1_000);
 
-    let rows = |bench: &DaemonEngineFixture| {
-        ["sent", "outbox", "tasks", "idempotency"]
-            .map(|table| [0, 1].map(|at| bench.count(at, &format!("SELECT count(*) FROM {table}"))))
+    let rows = |engines: &DaemonEngineFixture| {
+        ["sent", "outbox", "tasks", "idempotency"].map(|table| {
+            [0, 1].map(|at| engines.count(at, &format!("SELECT count(*) FROM {table}")))
+        })
     };
-    let before = rows(&bench);
+    let before = rows(&engines);
 
     let text = format!("the token is {}.", token());
     let cases = [
@@ -86,7 +87,7 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
     ];
 
     for (session, method, params, field) in cases {
-        let error = refusal(&mut bench, session, method, params);
+        let error = refusal(&mut engines, session, method, params);
         assert_eq!(error["data"]["code"], "secret_refused", "{method}: {error}");
         assert_eq!(error["data"]["field"], field);
         assert_eq!(error["data"]["kind"], "github_token");
@@ -94,38 +95,38 @@ fn every_call_that_sends_is_screened_and_nothing_is_kept() {
         assert!(!error.to_string().contains(&token()[4..]));
         let kind = "github_token";
         assert!(
-            bench.daemons[session.daemon].log.contains(&LogEvent::SecretRefused { method, kind })
+            engines.daemons[session.daemon].log.contains(&LogEvent::SecretRefused { method, kind })
         );
     }
 
-    assert_eq!(rows(&bench), before);
-    for daemon in &bench.daemons {
+    assert_eq!(rows(&engines), before);
+    for daemon in &engines.daemons {
         assert!(!format!("{:?}", daemon.log).contains(&token()[4..]));
     }
 }
 
 #[test]
 fn secret_scan_runs_after_authorization_and_before_idempotency() {
-    let (mut bench, alice, bob) = pair();
+    let (mut engines, alice, bob) = pair();
     let text = token();
     let unknown = json!({"taskId": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "state": "TASK_STATE_WORKING",
         "message": [{"text": text}]});
-    assert_eq!(bench.ask(&bob, "task.update", unknown), Err("not_found".into()));
+    assert_eq!(engines.ask(&bob, "task.update", unknown), Err("not_found".into()));
     let send = json!({"to": "bob/web", "parts": [{"text": text}], "replyTo": "01ARZ3NDEKTSV4RRFFQ69G5FAV"});
-    assert_eq!(bench.ask(&alice, "msg.send", send), Err("not_found".into()));
+    assert_eq!(engines.ask(&alice, "msg.send", send), Err("not_found".into()));
     let send =
         |text: &str| json!({"to": "bob/web", "parts": [{"text": text}], "idempotencyKey": "k"});
-    bench.ask(&alice, "msg.send", send("plain")).unwrap();
-    assert_eq!(bench.ask(&alice, "msg.send", send(&text)), Err("secret_refused".into()));
+    engines.ask(&alice, "msg.send", send("plain")).unwrap();
+    assert_eq!(engines.ask(&alice, "msg.send", send(&text)), Err("secret_refused".into()));
 }
 
 #[test]
 fn secret_scan_can_be_disabled_in_the_config() {
-    let (mut bench, alice, _) = pair();
-    bench.configure(0, |config| config.refuse_secrets = false);
-    let alice = bench.resume(&alice);
+    let (mut engines, alice, _) = pair();
+    engines.configure(0, |config| config.refuse_secrets = false);
+    let alice = engines.resume(&alice);
     let send = json!({"to": "bob/web", "parts": [{"text": token()}]});
-    assert!(bench.ask(&alice, "msg.send", send).is_ok());
+    assert!(engines.ask(&alice, "msg.send", send).is_ok());
 }
 
 /// Returns calls that carry `text` in each possible position, at several depths.
@@ -152,7 +153,7 @@ fn places(text: &str) -> Vec<(&'static str, Value)> {
 
 #[test]
 fn credential_never_appears_in_an_error_log_line_or_database_row() {
-    let (mut bench, alice, bob) = pair();
+    let (mut engines, alice, bob) = pair();
 
     let mut tails = Vec::new();
     let mut refused = 0;
@@ -160,7 +161,7 @@ fn credential_never_appears_in_an_error_log_line_or_database_row() {
         for secret in positives {
             assert_eq!(secrets::find(&secret), Some(kind));
             for (field, params) in places(&secret) {
-                let error = refusal(&mut bench, &alice, "msg.send", params);
+                let error = refusal(&mut engines, &alice, "msg.send", params);
                 assert_eq!(error["data"]["code"], "secret_refused", "{field}: {}", kind.as_str());
                 assert_eq!(
                     (&error["data"]["field"], &error["data"]["kind"]),
@@ -171,9 +172,9 @@ fn credential_never_appears_in_an_error_log_line_or_database_row() {
             }
             // Use the middle of the secret, which appears in none of the product's own names or
             // messages.
-            let letters: Vec<char> = secret.chars().collect();
-            let middle = letters.len() / 2;
-            tails.push(letters[middle - 5..middle + 5].iter().collect::<String>());
+            let characters: Vec<char> = secret.chars().collect();
+            let middle = characters.len() / 2;
+            tails.push(characters[middle - 5..middle + 5].iter().collect::<String>());
         }
     }
     assert_eq!(refused, 14 * 2 * 7);
@@ -185,24 +186,24 @@ fn credential_never_appears_in_an_error_log_line_or_database_row() {
         json!({"to": "bob/web", "parts": secret}),
         json!({secret.clone(): 1}),
     ] {
-        let error = refusal(&mut bench, &alice, "msg.send", params);
+        let error = refusal(&mut engines, &alice, "msg.send", params);
         assert!(!error.to_string().contains(&secret[8..20]), "{error}");
     }
 
-    bench.send(&alice, "bob/web", "no credential");
-    bench.advance(5_000);
-    assert_eq!(bench.texts(&bob), ["no credential"]);
+    engines.send(&alice, "bob/web", "no credential");
+    engines.advance(5_000);
+    assert_eq!(engines.texts(&bob), ["no credential"]);
     for at in [0, 1] {
-        let log = format!("{:?}", bench.daemons[at].log);
-        let events = format!("{:?}", bench.daemons[at].events);
-        assert!(!bench.tables_with(at, "no credential").is_empty());
+        let log = format!("{:?}", engines.daemons[at].log);
+        let events = format!("{:?}", engines.daemons[at].events);
+        assert!(!engines.tables_with(at, "no credential").is_empty());
         for tail in &tails {
-            assert!(bench.tables_with(at, tail).is_empty());
+            assert!(engines.tables_with(at, tail).is_empty());
             assert!(!log.contains(tail) && !events.contains(tail));
         }
     }
     assert_eq!(
-        bench.daemons[0].log.iter().filter(|event| event.name() == "secret.refused").count(),
+        engines.daemons[0].log.iter().filter(|event| event.name() == "secret.refused").count(),
         refused
     );
 }

@@ -21,7 +21,7 @@ const HOUR: u64 = 3_600 * S;
 
 /// A daemon that a host runs, and the host's private key.
 struct HostedDaemonFixture {
-    bench: DaemonEngineFixture,
+    engines: DaemonEngineFixture,
     signer: Issuer,
     /// A counter for connection ids and grant ids.
     count: u64,
@@ -31,32 +31,32 @@ type HostedCallResult = Result<Value, String>;
 
 impl HostedDaemonFixture {
     fn start() -> Self {
-        let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+        let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
         let signer = Issuer::new([31; 32], "h");
-        bench.daemons[0].host = Some(SupervisingHost {
+        engines.daemons[0].host = Some(SupervisingHost {
             action_key: ActionKey::new(&signer.public(), Some("h".into())).unwrap(),
             label: Label::parse("host").unwrap(),
             kind: DeviceKind::JellyHost,
         });
-        let mut rig = Self { bench, signer, count: 0 };
+        let mut rig = Self { engines, signer, count: 0 };
         rig.restart();
         rig
     }
 
     fn restart(&mut self) {
-        self.bench.restart(0);
-        self.bench.advance(2 * S);
+        self.engines.restart(0);
+        self.engines.advance(2 * S);
     }
 
     fn connect(&mut self, tier: SocketTier) -> u64 {
         self.count += 1;
         let conn = 9_000_000 + self.count;
-        self.bench.open_client(0, conn, tier, ClientProcessAncestry::default());
+        self.engines.open_client(0, conn, tier, ClientProcessAncestry::default());
         conn
     }
 
     fn now(&self) -> u64 {
-        self.bench.now.wall.0 / S
+        self.engines.now.wall.0 / S
     }
 
     /// Builds the claims of a grant for one call.
@@ -93,8 +93,8 @@ impl HostedDaemonFixture {
             params: Some(params.clone()),
             grant: grant.map(Value::from),
         };
-        self.bench.input(0, DaemonInput::IpcRequest { conn: ConnId(conn), request });
-        self.bench.answer(0, &id).unwrap()
+        self.engines.input(0, DaemonInput::IpcRequest { conn: ConnId(conn), request });
+        self.engines.answer(0, &id).unwrap()
     }
 
     /// Makes a call with a valid grant from the person.
@@ -139,7 +139,7 @@ impl HostedDaemonFixture {
             }
             _ => None,
         };
-        self.bench.daemons[0].log.iter().filter_map(reason).collect()
+        self.engines.daemons[0].log.iter().filter_map(reason).collect()
     }
 }
 
@@ -186,9 +186,9 @@ fn a_grant_admits_its_own_call_once_and_not_after_a_restart() {
     let conn = rig.connect(SocketTier::Admin);
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&grant))), "grant_invalid");
     assert_eq!(rig.reasons(), ["spent", "spent"]);
-    assert_eq!(rig.bench.count(0, "SELECT count(*) FROM lines WHERE direction = 'out'"), 1);
+    assert_eq!(rig.engines.count(0, "SELECT count(*) FROM lines WHERE direction = 'out'"), 1);
 
-    let allowed = rig.bench.daemons[0].log.iter().find(|event| event.name() == "grant.allowed");
+    let allowed = rig.engines.daemons[0].log.iter().find(|event| event.name() == "grant.allowed");
     let fields = allowed.unwrap().fields();
     assert_eq!(
         fields,
@@ -287,9 +287,9 @@ fn clock_set_back_neither_revives_nor_extends_a_grant() {
     let used = rig.grant(&claims);
     rig.call(conn, "person.send", &params, Some(&used)).unwrap();
     // Set the clock an hour ahead and back again, with a sweep in between.
-    rig.bench.now.wall = rig.bench.now.wall.plus(HOUR);
+    rig.engines.now.wall = rig.engines.now.wall.plus(HOUR);
     rig.restart();
-    rig.bench.now.wall = rig.bench.now.wall.minus(HOUR);
+    rig.engines.now.wall = rig.engines.now.wall.minus(HOUR);
     let conn = rig.connect(SocketTier::Admin);
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&used))), "grant_invalid");
     assert_eq!(rig.reasons(), ["spent"]);
@@ -297,9 +297,9 @@ fn clock_set_back_neither_revives_nor_extends_a_grant() {
     let claims = rig.host_claims();
     let own = rig.grant(&claims);
     rig.call(conn, "notice.subscribe", &json!({}), Some(&own)).unwrap();
-    rig.bench.now.wall = rig.bench.now.wall.minus(HOUR);
-    rig.bench.advance(601 * S);
-    assert_eq!(rig.bench.engine(0).ipc.notice_followers(rig.bench.now).count(), 0);
+    rig.engines.now.wall = rig.engines.now.wall.minus(HOUR);
+    rig.engines.advance(601 * S);
+    assert_eq!(rig.engines.engine(0).ipc.notice_followers(rig.engines.now).count(), 0);
     // By this clock the grant has not been issued yet.
     assert_eq!(refused(rig.call(conn, "notice.list", &json!({}), Some(&own))), "grant_invalid");
 }
@@ -311,9 +311,9 @@ fn a_call_whose_write_fails_has_not_used_its_grant() {
     let params = json!({"conversation": "dm:bob", "text": "hi"});
     let claims = rig.claims("person.send", "chat", &params);
     let grant = rig.grant(&claims);
-    rig.bench.set_faults(0, FaultPlan::always(StoreError::Full));
+    rig.engines.set_faults(0, FaultPlan::always(StoreError::Full));
     assert_eq!(refused(rig.call(conn, "person.send", &params, Some(&grant))), "internal");
-    rig.bench.set_faults(0, FaultPlan::none());
+    rig.engines.set_faults(0, FaultPlan::none());
     assert!(rig.call(conn, "person.send", &params, Some(&grant)).is_ok());
 }
 
@@ -336,7 +336,7 @@ fn a_hosts_own_grant_stays_on_its_connection_and_shows_counts_only() {
     assert!(whole["conversations"][0].get("lastAt").is_some());
     assert_eq!(refused(rig.call(conn, "people.search", &none, Some(&grant))), "grant_invalid");
     assert_eq!(refused(rig.call(other, "conv.list", &none, Some(&grant))), "grant_invalid");
-    rig.bench.advance(606 * S);
+    rig.engines.advance(606 * S);
     assert_eq!(refused(rig.call(conn, "conv.list", &none, Some(&grant))), "grant_invalid");
     let claims = rig.host_claims();
     let grant = rig.grant(&claims);
@@ -355,15 +355,15 @@ fn notices_for_a_host_end_with_its_grant() {
     let grant = rig.grant(&claims);
     rig.call(conn, "notice.subscribe", &json!({}), Some(&grant)).unwrap();
     let follows = |rig: &HostedDaemonFixture| {
-        rig.bench.engine(0).ipc.notice_followers(rig.bench.now).any(|(at, _)| at.0 == conn)
+        rig.engines.engine(0).ipc.notice_followers(rig.engines.now).any(|(at, _)| at.0 == conn)
     };
-    rig.bench.advance(598 * S);
+    rig.engines.advance(598 * S);
     assert!(follows(&rig));
-    rig.bench.advance(3 * S);
+    rig.engines.advance(3 * S);
     assert!(!follows(&rig));
     // The person's own subscription does not expire.
     rig.granted(conn, "notice.subscribe", "view", &json!({})).unwrap();
-    rig.bench.advance(HOUR);
+    rig.engines.advance(HOUR);
     assert!(follows(&rig));
 }
 
@@ -404,15 +404,15 @@ fn names_and_keys_stay_with_their_agent() {
     assert_eq!(refused(rig.register(second, "b", &builder)), "invalid_state", "it is live");
 
     // Mail that the session has read stays with its own record.
-    let bob = rig.bench.session(1, "api", json!({}));
+    let bob = rig.engines.session(1, "api", json!({}));
     let mail = json!({"to": "alice/builder", "parts": [{"text": "hi"}]});
-    rig.bench.ask(&bob, "msg.send", mail).unwrap();
+    rig.engines.ask(&bob, "msg.send", mail).unwrap();
     let id = rig.inbox(first, "a").unwrap()["items"][0]["id"].clone();
     rig.call(first, "item.read", &json!({"key": padded("a"), "id": id}), None).unwrap();
 
     // Once the session has disconnected, a new client of the same agent can take over the name, but
     // a client of another agent cannot.
-    rig.bench.input(0, DaemonInput::IpcClosed { conn: ConnId(first) });
+    rig.engines.input(0, DaemonInput::IpcClosed { conn: ConnId(first) });
     assert_eq!(refused(rig.register(second, "b", &foreign)), "ticket_invalid");
     let taken = json!({"ticket": builder, "agent": "claude-code"});
     let taken = rig.register_with(second, "b", &taken).unwrap();
@@ -432,11 +432,11 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     rig.register(first, "a", &long).unwrap();
     rig.register(second, "a", &short).unwrap();
     rig.call(first, "events.subscribe", &json!({"key": padded("a")}), None).unwrap();
-    rig.bench.advance(900 * S);
+    rig.engines.advance(900 * S);
     for conn in [first, second] {
         assert!(rig.inbox(conn, "a").is_ok(), "the older ticket takes nothing away");
     }
-    rig.bench.advance(301 * S);
+    rig.engines.advance(301 * S);
     let kept = "SELECT count(*) FROM sessions WHERE name = 'builder' AND kept_at IS NOT NULL";
     for _ in 0..2 {
         // Check both before and after the next sweep.
@@ -444,11 +444,11 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
             assert_eq!(refused(rig.inbox(conn, "a")), "ticket_invalid");
         }
         assert_eq!(refused(rig.inbox(stranger, "a")), "not_found");
-        rig.bench.advance(120 * S);
+        rig.engines.advance(120 * S);
     }
-    assert_eq!(rig.bench.count(0, kept), 1);
-    let session = rig.bench.engine(0).ipc.session(ConnId(first), &hash("a")).unwrap();
-    assert_eq!(rig.bench.engine(0).ipc.subscribers(session).count(), 0);
+    assert_eq!(rig.engines.count(0, kept), 1);
+    let session = rig.engines.engine(0).ipc.session(ConnId(first), &hash("a")).unwrap();
+    assert_eq!(rig.engines.engine(0).ipc.subscribers(session).count(), 0);
 
     // One of the two clients renews the ticket, and both connections work again.
     let fresh = rig.ticket("agt_1", "builder", 600);
@@ -456,8 +456,8 @@ fn a_registration_lasts_as_long_as_its_newest_ticket_on_every_connection() {
     for conn in [first, second] {
         assert!(rig.inbox(conn, "a").is_ok());
     }
-    assert_eq!(rig.bench.engine(0).ipc.subscribers(session).count(), 1);
-    assert_eq!(rig.bench.count(0, kept), 0);
+    assert_eq!(rig.engines.engine(0).ipc.subscribers(session).count(), 1);
+    assert_eq!(rig.engines.count(0, kept), 0);
 }
 
 fn hash(key: &str) -> String {

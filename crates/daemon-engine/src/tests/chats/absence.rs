@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use serde_json::{Value, json};
 
-use super::{agent_says, found, lines, say, texts};
+use super::{found, lines, post_as_agent, say, texts};
 use crate::tests::approvals::PERSON;
 use crate::tests::approvers::connect_person;
 use crate::tests::fixture::{CONN, DaemonEngineFixture};
@@ -17,41 +17,44 @@ const DAY: u64 = 86_400_000;
 const OPS: &str = "channel:ops";
 
 fn team() -> DaemonEngineFixture {
-    let mut bench =
+    let mut engines =
         DaemonEngineFixture::connected(&[("alice", "pc"), ("bob", "pc"), ("carol", "pc")]);
-    (0..3).for_each(|at| bench.admin(at));
-    bench
+    (0..3).for_each(|at| engines.admin(at));
+    engines
 }
 
-fn without_bob(bench: &mut DaemonEngineFixture, meanwhile: impl FnOnce(&mut DaemonEngineFixture)) {
-    let store = bench.kill(BOB);
-    meanwhile(bench);
-    bench.start(BOB, store);
-    bench.admin(BOB);
-    bench.advance(1_000);
+fn without_bob(
+    engines: &mut DaemonEngineFixture,
+    meanwhile: impl FnOnce(&mut DaemonEngineFixture),
+) {
+    let store = engines.kill(BOB);
+    meanwhile(engines);
+    engines.start(BOB, store);
+    engines.admin(BOB);
+    engines.advance(1_000);
 }
 
 /// Lets the relay accept what is sent meanwhile, and then lose it.
-fn lose(bench: &mut DaemonEngineFixture, meanwhile: impl FnOnce(&mut DaemonEngineFixture)) {
-    bench.relay.holds_back = true;
-    meanwhile(bench);
-    bench.settle();
-    bench.relay.lose_queue();
-    bench.relay.holds_back = false;
+fn lose(engines: &mut DaemonEngineFixture, meanwhile: impl FnOnce(&mut DaemonEngineFixture)) {
+    engines.relay.holds_back = true;
+    meanwhile(engines);
+    engines.settle();
+    engines.relay.lose_queue();
+    engines.relay.holds_back = false;
 }
 
-fn write(bench: &mut DaemonEngineFixture, at: usize, room: &str, text: &str) {
-    say(bench, at, room, text).unwrap();
-    bench.advance(1_000);
+fn write(engines: &mut DaemonEngineFixture, at: usize, room: &str, text: &str) {
+    say(engines, at, room, text).unwrap();
+    engines.advance(1_000);
 }
 
-fn change(bench: &mut DaemonEngineFixture, method: &str, person: &str) {
-    bench.call(ALICE, CONN, method, json!({"name": "ops", "persons": [person]})).unwrap();
-    bench.advance(1_000);
+fn change(engines: &mut DaemonEngineFixture, method: &str, person: &str) {
+    engines.call(ALICE, CONN, method, json!({"name": "ops", "persons": [person]})).unwrap();
+    engines.advance(1_000);
 }
 
-fn page(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
-    bench
+fn page(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
+    engines
         .call(
             at,
             CONN,
@@ -61,8 +64,8 @@ fn page(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Value {
         .unwrap()
 }
 
-fn shown(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
-    page(bench, at, room)["lines"]
+fn shown(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
+    page(engines, at, room)["lines"]
         .as_array()
         .unwrap()
         .iter()
@@ -70,93 +73,95 @@ fn shown(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
         .collect()
 }
 
-fn count_messages(bench: &DaemonEngineFixture) -> usize {
-    bench.relay.sent_by(ALICE).iter().filter(|env| env["type"] == "message").count()
+fn count_messages(engines: &DaemonEngineFixture) -> usize {
+    engines.relay.sent_by(ALICE).iter().filter(|env| env["type"] == "message").count()
 }
 
 #[test]
 fn a_backlog_reads_alike_whichever_sender_is_served_first() {
     for first in [ALICE, CAROL] {
-        let mut bench = team();
-        bench.daemons[CAROL].clock = -20_000;
-        without_bob(&mut bench, |bench| {
-            found(bench, ALICE, "ops", &["bob", "carol"]);
+        let mut engines = team();
+        engines.daemons[CAROL].clock = -20_000;
+        without_bob(&mut engines, |engines| {
+            found(engines, ALICE, "ops", &["bob", "carol"]);
             for (at, text) in
                 [(ALICE, "Staging?"), (CAROL, "Yes."), (ALICE, "Production?"), (CAROL, "No!")]
             {
-                write(bench, at, OPS, text);
+                write(engines, at, OPS, text);
             }
-            change(bench, "channel.remove", "carol");
-            change(bench, "channel.invite", "carol");
-            write(bench, CAROL, OPS, "Back.");
-            change(bench, "channel.remove", "carol");
-            bench.relay.serve_first(bench.machine(first));
+            change(engines, "channel.remove", "carol");
+            change(engines, "channel.invite", "carol");
+            write(engines, CAROL, OPS, "Back.");
+            change(engines, "channel.remove", "carol");
+            engines.relay.serve_first(engines.machine(first));
         });
 
-        assert_eq!(shown(&mut bench, BOB, OPS)[1..5], ["Staging?", "Yes.", "Production?", "No!"]);
-        assert_eq!(shown(&mut bench, BOB, OPS), shown(&mut bench, ALICE, OPS));
+        assert_eq!(shown(&mut engines, BOB, OPS)[1..5], ["Staging?", "Yes.", "Production?", "No!"]);
+        assert_eq!(shown(&mut engines, BOB, OPS), shown(&mut engines, ALICE, OPS));
     }
 }
 
 #[test]
 fn a_holiday_loses_nothing_and_marks_late_messages() {
-    let mut bench = team();
-    without_bob(&mut bench, |bench| {
-        (0..30).for_each(|number| write(bench, ALICE, "dm:bob", &number.to_string()));
-        bench.doze(10 * DAY);
-        assert_eq!(count_messages(bench), 31, "a silent device is sent only the oldest again");
-        assert_eq!(lines(bench, ALICE, "dm:bob")[1]["state"], "sent");
+    let mut engines = team();
+    without_bob(&mut engines, |engines| {
+        (0..30).for_each(|number| write(engines, ALICE, "dm:bob", &number.to_string()));
+        engines.doze(10 * DAY);
+        assert_eq!(count_messages(engines), 31, "a silent device is sent only the oldest again");
+        assert_eq!(lines(engines, ALICE, "dm:bob")[1]["state"], "sent");
     });
-    write(&mut bench, BOB, "dm:alice", "Yes.");
-    bench.advance(120_000);
+    write(&mut engines, BOB, "dm:alice", "Yes.");
+    engines.advance(120_000);
 
-    assert_eq!(shown(&mut bench, BOB, "dm:alice"), shown(&mut bench, ALICE, "dm:bob"));
-    let page = page(&mut bench, BOB, "dm:alice");
+    assert_eq!(shown(&mut engines, BOB, "dm:alice"), shown(&mut engines, ALICE, "dm:bob"));
+    let page = page(&mut engines, BOB, "dm:alice");
     assert!(page["offlineSince"].is_u64() && page["lines"][0]["late"].is_null());
     assert_eq!(page["lines"][29]["late"], true);
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM unconfirmed"), 0);
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM unconfirmed"), 0);
 }
 
 #[test]
 fn an_agents_weekend_of_posts_arrives_whole() {
-    let mut bench = team();
-    let agent = bench.announced_session(ALICE, "api");
-    without_bob(&mut bench, |bench| {
+    let mut engines = team();
+    let agent = engines.announced_session(ALICE, "api");
+    without_bob(&mut engines, |engines| {
         for _ in 0..40 {
-            agent_says(bench, &agent, "bob", "news").unwrap();
-            bench.advance(150_000);
+            post_as_agent(engines, &agent, "bob", "news").unwrap();
+            engines.advance(150_000);
         }
     });
-    assert_eq!(texts(&mut bench, BOB, "dm:alice").len(), 40);
+    assert_eq!(texts(&mut engines, BOB, "dm:alice").len(), 40);
 }
 
 #[test]
 fn lost_mail_arrives_once_but_never_after_later_mail_or_a_cancel() {
-    let mut bench = team();
-    let (alice, bob) = bench.api_and_web();
-    lose(&mut bench, |bench| drop(bench.send(&alice, "bob/web", "Build")));
-    bench.advance(120_000);
+    let mut engines = team();
+    let (alice, bob) = engines.api_and_web();
+    lose(&mut engines, |engines| drop(engines.send(&alice, "bob/web", "Build")));
+    engines.advance(120_000);
 
-    lose(&mut bench, |bench| drop(bench.send(&alice, "bob/web", "Deploy")));
-    bench.send(&alice, "bob/web", "Stop");
-    bench.advance(600_000);
+    lose(&mut engines, |engines| drop(engines.send(&alice, "bob/web", "Deploy")));
+    engines.send(&alice, "bob/web", "Stop");
+    engines.advance(600_000);
     assert_eq!(
-        bench.count(ALICE, "SELECT count(*) FROM notices WHERE text LIKE '%may be lost%'"),
+        engines.count(ALICE, "SELECT count(*) FROM notices WHERE text LIKE '%may be lost%'"),
         1
     );
 
-    lose(&mut bench, |bench| {
-        let sent = bench
+    lose(&mut engines, |engines| {
+        let sent = engines
             .ask(
                 &alice,
                 "msg.send",
                 json!({"to": "bob/web", "kind": "task", "parts": [{"text": "Drop"}]}),
             )
             .unwrap();
-        bench.ask(&alice, "task.cancel", json!({"taskId": sent["results"][0]["taskId"]})).unwrap();
+        engines
+            .ask(&alice, "task.cancel", json!({"taskId": sent["results"][0]["taskId"]}))
+            .unwrap();
     });
-    bench.advance(600_000);
-    assert_eq!(bench.texts(&bob), ["Build", "Stop"]);
+    engines.advance(600_000);
+    assert_eq!(engines.texts(&bob), ["Build", "Stop"]);
 }
 
 #[test]
@@ -169,64 +174,64 @@ fn resending_stops_for_an_excluded_recipient() {
         ("bob", "grant.agents.set", json!({"person": "bob", "agents": ["other"]})),
     ];
     for (to, method, params) in rules {
-        let mut bench = team();
-        let (alice, _) = bench.api_and_web();
-        found(&mut bench, ALICE, "ops", &["bob"]);
-        lose(&mut bench, |bench| {
+        let mut engines = team();
+        let (alice, _) = engines.api_and_web();
+        found(&mut engines, ALICE, "ops", &["bob"]);
+        lose(&mut engines, |engines| {
             if to.contains(':') {
-                say(bench, ALICE, to, "secret")
+                say(engines, ALICE, to, "secret")
             } else {
-                agent_says(bench, &alice, to, "secret")
+                post_as_agent(engines, &alice, to, "secret")
             }
             .unwrap();
         });
-        bench.call(ALICE, CONN, method, params).unwrap();
-        bench.advance(300_000);
+        engines.call(ALICE, CONN, method, params).unwrap();
+        engines.advance(300_000);
 
-        let mut sent = bench.relay.sent_by(ALICE);
-        sent.retain(|env| bench.open(env).to_string().contains("secret"));
+        let mut sent = engines.relay.sent_by(ALICE);
+        sent.retain(|env| engines.open(env).to_string().contains("secret"));
         assert_eq!(sent.len(), 1, "{to} {method}");
     }
 }
 
 #[test]
 fn a_relay_that_delivers_nothing_gets_few_tries() {
-    let mut bench = team();
-    bench.relay.holds_back = true;
-    (0..40).for_each(|_| write(&mut bench, ALICE, "dm:bob", "hello"));
-    bench.advance(3_600_000);
+    let mut engines = team();
+    engines.relay.holds_back = true;
+    (0..40).for_each(|_| write(&mut engines, ALICE, "dm:bob", "hello"));
+    engines.advance(3_600_000);
 
     // Twenty messages, each with the eight waits that fit an hour.
-    assert!((60..=40 + 20 * 8).contains(&count_messages(&bench)), "{}", count_messages(&bench));
+    assert!((60..=40 + 20 * 8).contains(&count_messages(&engines)), "{}", count_messages(&engines));
 }
 
 #[test]
 fn lost_mail_does_not_follow_later_mail_that_was_deleted() {
-    let mut bench = team();
-    let (alice, bob) = bench.api_and_web();
-    connect_person(&mut bench, ALICE);
-    lose(&mut bench, |bench| drop(bench.send(&alice, "bob/web", "Deploy")));
-    let stop = bench.send(&alice, "bob/web", "Stop");
-    bench.call(ALICE, PERSON, "message.delete", json!({"id": stop})).unwrap();
-    bench.advance(600_000);
+    let mut engines = team();
+    let (alice, bob) = engines.api_and_web();
+    connect_person(&mut engines, ALICE);
+    lose(&mut engines, |engines| drop(engines.send(&alice, "bob/web", "Deploy")));
+    let stop = engines.send(&alice, "bob/web", "Stop");
+    engines.call(ALICE, PERSON, "message.delete", json!({"id": stop})).unwrap();
+    engines.advance(600_000);
 
-    assert_eq!(bench.texts(&bob), ["Stop"]);
+    assert_eq!(engines.texts(&bob), ["Stop"]);
     assert_eq!(
-        bench.count(ALICE, "SELECT count(*) FROM notices WHERE text LIKE '%may be lost%'"),
+        engines.count(ALICE, "SELECT count(*) FROM notices WHERE text LIKE '%may be lost%'"),
         1
     );
 }
 
 #[test]
 fn a_relay_that_calls_everything_expired_gets_few_tries() {
-    let mut bench = team();
-    bench.kill(BOB);
-    bench.kill(CAROL);
-    write(&mut bench, ALICE, "dm:bob", "hello");
-    bench.relay.nacks.extend([(Code::Expired, None); 1_000]);
-    bench.skip(8 * DAY);
-    bench.advance(3_600_000);
+    let mut engines = team();
+    engines.kill(BOB);
+    engines.kill(CAROL);
+    write(&mut engines, ALICE, "dm:bob", "hello");
+    engines.relay.nacks.extend([(Code::Expired, None); 1_000]);
+    engines.skip(8 * DAY);
+    engines.advance(3_600_000);
 
-    let tries = bench.count(ALICE, "SELECT max(tries) FROM unconfirmed");
+    let tries = engines.count(ALICE, "SELECT max(tries) FROM unconfirmed");
     assert!((2..=9).contains(&tries), "{tries}");
 }

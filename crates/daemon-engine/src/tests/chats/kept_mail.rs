@@ -9,31 +9,31 @@ use crate::tests::forge::{ForgedEnvelope, mail};
 
 /// Lets Alice's agent exchange a message each way with Bob's, and get one from another of her own.
 fn with_read_mail(config: Value) -> (DaemonEngineFixture, TestSessionHandle, String) {
-    let mut bench = DaemonEngineFixture::two_with_admin_clients();
+    let mut engines = DaemonEngineFixture::two_with_admin_clients();
     let config = DaemonConfig::read(&config).unwrap().0;
-    bench.configure(0, |running| {
+    engines.configure(0, |running| {
         running.retention = config.retention;
         running.quota = config.quota;
     });
-    let (api, web) = bench.api_and_web();
-    let docs = bench.session(0, "docs", json!({}));
+    let (api, web) = engines.api_and_web();
+    let docs = engines.session(0, "docs", json!({}));
 
     let [.., asked] =
         [(&docs, &api, "alice/api"), (&web, &api, "alice/api"), (&api, &web, "bob/web")].map(
             |(from, to, address)| {
-                let id = bench.send(from, address, &"x ".repeat(1_000));
-                bench.ask(to, "item.read", json!({"id": id})).unwrap();
+                let id = engines.send(from, address, &"x ".repeat(1_000));
+                engines.ask(to, "item.read", json!({"id": id})).unwrap();
                 id
             },
         );
-    (bench, web, asked)
+    (engines, web, asked)
 }
 
 /// Returns how many received and sent messages Alice has.
-fn after_days(bench: &mut DaemonEngineFixture, days: u64) -> [i64; 2] {
-    bench.skip(days * 86_400_000);
-    bench.advance(300_000);
-    ["inbox", "sent_text"].map(|table| bench.count(0, &format!("SELECT count(*) FROM {table}")))
+fn after_days(engines: &mut DaemonEngineFixture, days: u64) -> [i64; 2] {
+    engines.skip(days * 86_400_000);
+    engines.advance(300_000);
+    ["inbox", "sent_text"].map(|table| engines.count(0, &format!("SELECT count(*) FROM {table}")))
 }
 
 #[test]
@@ -46,58 +46,58 @@ fn other_peoples_mail_follows_the_chats_unless_the_owner_set_a_limit() {
         (json!({"transcriptDays": 0, "sentDays": 30}), [[2, 2], [1, 2], [1, 0], [1, 0]]),
         (json!({"transcriptDays": 0, "taskDays": 365}), [[2, 2], [1, 2], [1, 1], [1, 1]]),
     ] {
-        let (mut bench, ..) = with_read_mail(json!({"retention": retention}));
+        let (mut engines, ..) = with_read_mail(json!({"retention": retention}));
         assert_eq!(
-            [10, 6, 20, 30].map(|days| after_days(&mut bench, days)),
+            [10, 6, 20, 30].map(|days| after_days(&mut engines, days)),
             expected,
             "{retention}"
         );
-        assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"), 0);
+        assert_eq!(engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"), 0);
     }
 }
 
 #[test]
 fn kept_mail_leaves_the_quota() {
-    let (mut bench, web, _) = with_read_mail(
+    let (mut engines, web, _) = with_read_mail(
         json!({"retention": {"transcriptDays": 0}, "inbound": {"quota": {"bytes": 4_000}}}),
     );
     for (days, stage) in [(0, "rejected rate_limited"), (16, "delivered")] {
-        after_days(&mut bench, days);
-        let id = bench.send(&web, "alice/api", &"x ".repeat(1_000));
-        assert_eq!(bench.stage(&web, &id), stage);
+        after_days(&mut engines, days);
+        let id = engines.send(&web, "alice/api", &"x ".repeat(1_000));
+        assert_eq!(engines.stage(&web, &id), stage);
     }
 }
 
 #[test]
 fn a_reply_to_kept_mail_no_longer_skips_approval() {
-    let (mut bench, _, asked) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
+    let (mut engines, _, asked) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
     for days in [0, 31] {
-        after_days(&mut bench, days);
-        bench.deliver_forged(
+        after_days(&mut engines, days);
+        engines.deliver_forged(
             1,
             0,
             ForgedEnvelope { reply_to: asked.parse().ok(), ..mail("api", "answer") },
         );
-        assert_eq!(bench.count(0, "SELECT sum(replies) FROM sent"), 1);
+        assert_eq!(engines.count(0, "SELECT sum(replies) FROM sent"), 1);
     }
 }
 
 #[test]
 fn kept_mail_counts_towards_the_size_limit_of_chats() {
     for (mebibytes, expected) in [(110, ([1, 1], 0)), (120, ([1, 1], 1)), (129, ([0, 1], 1))] {
-        let (mut bench, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
-        after_days(&mut bench, 16);
-        let store = bench.kill(0);
+        let (mut engines, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
+        after_days(&mut engines, 16);
+        let store = engines.kill(0);
         store
             .write(|tx| {
                 tx.execute("UPDATE kept_mail SET bytes = ?1, at = at - 1", [mebibytes << 20])
             })
             .unwrap();
-        bench.start(0, store);
+        engines.start(0, store);
 
-        let left = after_days(&mut bench, 16);
+        let left = after_days(&mut engines, 16);
         assert_eq!(
-            (left, bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_chat_size_bob'")),
+            (left, engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_chat_size_bob'")),
             expected
         );
     }
@@ -105,28 +105,31 @@ fn kept_mail_counts_towards_the_size_limit_of_chats() {
 
 #[test]
 fn an_upgraded_home_is_told_once() {
-    let (mut bench, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
+    let (mut engines, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("db");
-    let store = bench.kill(0);
+    let store = engines.kill(0);
     store.write(|tx| tx.execute("UPDATE kv SET value = '10' WHERE key = 'schema'", ())).unwrap();
     store.copy_to(&path).unwrap();
-    bench.start(0, messaging_store::SqlStore::open(&path, &crate::store::LAYOUT, &[]).unwrap());
+    engines.start(0, messaging_store::SqlStore::open(&path, &crate::store::LAYOUT, &[]).unwrap());
 
     for (days, alerts) in [(16, 1), (31, 0)] {
-        after_days(&mut bench, days);
-        assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"), alerts);
+        after_days(&mut engines, days);
+        assert_eq!(
+            engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"),
+            alerts
+        );
     }
 }
 
 #[test]
 fn an_ended_agents_unread_mail_is_kept_but_never_handed_over_late() {
-    let (mut bench, api, web) = DaemonEngineFixture::alice_and_bob();
-    bench.send(&web, "alice/api", "deploy");
-    bench.ask(&api, "session.unregister", json!({})).unwrap();
-    after_days(&mut bench, 8);
-    assert_eq!(after_days(&mut bench, 15), [1, 0]);
+    let (mut engines, api, web) = DaemonEngineFixture::alice_and_bob();
+    engines.send(&web, "alice/api", "deploy");
+    engines.ask(&api, "session.unregister", json!({})).unwrap();
+    after_days(&mut engines, 8);
+    assert_eq!(after_days(&mut engines, 15), [1, 0]);
 
-    let api = bench.resume(&api);
-    assert_eq!(bench.ask(&api, "inbox.list", json!({})).unwrap()["unread"], 0);
+    let api = engines.resume(&api);
+    assert_eq!(engines.ask(&api, "inbox.list", json!({})).unwrap()["unread"], 0);
 }

@@ -5,38 +5,41 @@ use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 
 use super::{
-    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, agent_says, bench, found, labels, lines, room,
-    said, say, texts,
+    ALICE, ALICE_PAD, BOB, BOB_PHONE, CAROL, CONN, engines, found, labels, lines, post_as_agent,
+    room, said, say, texts,
 };
 
 #[test]
 fn a_line_goes_to_every_machine_of_the_other_person_and_to_none_of_ones_own() {
-    let mut bench = bench();
-    let sent = say(&mut bench, ALICE, "dm:bob", "hello").unwrap();
-    let said = said(&bench, ALICE);
+    let mut engines = engines();
+    let sent = say(&mut engines, ALICE, "dm:bob", "hello").unwrap();
+    let said = said(&engines, ALICE);
     assert_eq!(labels(&said), ["desk", "phone"]);
     for (_, env, payload) in &said {
         assert!(env["to"].get("agent").is_none() && env["from"].get("agent").is_none(), "{env}");
         let message = json!({
             "messageId": sent["id"], "role": "ROLE_USER", "parts": [{"text": "hello"}]});
-        assert_eq!(*payload, json!({"kind": "message", "message": message, "at": bench.now.wall}));
+        assert_eq!(
+            *payload,
+            json!({"kind": "message", "message": message, "at": engines.now.wall})
+        );
     }
     for at in [BOB, BOB_PHONE] {
-        assert_eq!(texts(&mut bench, at, "dm:alice"), ["hello"]);
+        assert_eq!(texts(&mut engines, at, "dm:alice"), ["hello"]);
     }
     for at in [ALICE_PAD, CAROL] {
-        assert_eq!(bench.count(at, "SELECT count(*) FROM lines"), 0);
+        assert_eq!(engines.count(at, "SELECT count(*) FROM lines"), 0);
     }
 }
 
 #[test]
 fn an_agents_line_names_the_agent_and_a_persons_own_does_not() {
-    let mut bench = bench();
-    let api = bench.session(ALICE, "api", json!({}));
-    let result = agent_says(&mut bench, &api, "bob", "from the agent").unwrap();
-    say(&mut bench, ALICE, "dm:bob", "from the person").unwrap();
-    let here = lines(&mut bench, ALICE, "dm:bob");
-    let there = lines(&mut bench, BOB, "dm:alice");
+    let mut engines = engines();
+    let api = engines.session(ALICE, "api", json!({}));
+    let result = post_as_agent(&mut engines, &api, "bob", "from the agent").unwrap();
+    say(&mut engines, ALICE, "dm:bob", "from the person").unwrap();
+    let here = lines(&mut engines, ALICE, "dm:bob");
+    let there = lines(&mut engines, BOB, "dm:alice");
     for lines in [&here, &there] {
         assert_eq!(lines[0]["agent"], "api");
         assert!(lines[1].get("agent").is_none());
@@ -52,29 +55,29 @@ fn an_agents_line_names_the_agent_and_a_persons_own_does_not() {
 
 #[test]
 fn a_line_to_oneself_goes_to_ones_own_other_machines_outgoing_and_without_a_state() {
-    let mut bench = bench();
-    say(&mut bench, ALICE, "dm:alice", "note").unwrap();
-    assert_eq!(labels(&said(&bench, ALICE)), ["pad"]);
+    let mut engines = engines();
+    say(&mut engines, ALICE, "dm:alice", "note").unwrap();
+    assert_eq!(labels(&said(&engines, ALICE)), ["pad"]);
     for at in [ALICE, ALICE_PAD] {
-        let lines = lines(&mut bench, at, "dm:alice");
+        let lines = lines(&mut engines, at, "dm:alice");
         assert_eq!(lines[0]["direction"], "out", "{at}");
         assert!(lines[0].get("state").is_none());
-        assert_eq!(room(&mut bench, at, "dm:alice")["unread"], 0);
-        assert_eq!(bench.count(at, "SELECT count(*) FROM notices"), 0);
+        assert_eq!(room(&mut engines, at, "dm:alice")["unread"], 0);
+        assert_eq!(engines.count(at, "SELECT count(*) FROM notices"), 0);
     }
 }
 
 #[test]
 fn agents_chat_to_its_own_person_is_incoming_and_unread_on_every_device() {
-    let mut bench = bench();
-    let api = bench.session(ALICE, "api", json!({}));
-    agent_says(&mut bench, &api, "alice", "done").unwrap();
+    let mut engines = engines();
+    let api = engines.session(ALICE, "api", json!({}));
+    post_as_agent(&mut engines, &api, "alice", "done").unwrap();
     for at in [ALICE, ALICE_PAD] {
-        let lines = lines(&mut bench, at, "dm:alice");
+        let lines = lines(&mut engines, at, "dm:alice");
         assert_eq!((&lines[0]["direction"], &lines[0]["agent"]), (&json!("in"), &json!("api")));
         assert!(lines[0].get("state").is_none());
-        assert_eq!(room(&mut bench, at, "dm:alice")["unread"], 1);
-        let notices = super::super::notices::notices(&mut bench, at);
+        assert_eq!(room(&mut engines, at, "dm:alice")["unread"], 1);
+        let notices = super::super::notices::notices(&mut engines, at);
         assert_eq!(notices[0]["conversation"], "dm:alice");
         assert_eq!(notices[0]["line"], "done");
     }
@@ -82,46 +85,46 @@ fn agents_chat_to_its_own_person_is_incoming_and_unread_on_every_device() {
 
 #[test]
 fn a_post_goes_to_every_machine_of_every_member_but_this_one() {
-    let mut bench = bench();
-    let channel = found(&mut bench, ALICE, "ops", &["bob"]);
-    let before = said(&bench, ALICE).len();
-    let sent = say(&mut bench, ALICE, "channel:ops", "hello").unwrap();
-    let said = &said(&bench, ALICE)[before..];
+    let mut engines = engines();
+    let channel = found(&mut engines, ALICE, "ops", &["bob"]);
+    let before = said(&engines, ALICE).len();
+    let sent = say(&mut engines, ALICE, "channel:ops", "hello").unwrap();
+    let said = &said(&engines, ALICE)[before..];
     assert_eq!(labels(said), ["desk", "pad", "phone"]);
     let conv = json!({"kind": "channel", "op": "post", "id": channel["id"], "name": "ops", "members": ["alice", "bob"]});
     assert!(said.iter().all(|(_, _, payload)| payload["conv"] == conv));
     assert!(said.iter().all(|(_, _, payload)| payload["message"]["messageId"] == sent["id"]));
-    let own = lines(&mut bench, ALICE_PAD, "channel:ops").pop().unwrap();
+    let own = lines(&mut engines, ALICE_PAD, "channel:ops").pop().unwrap();
     assert_eq!((&own["text"], &own["direction"]), (&json!("hello"), &json!("out")));
     assert!(own.get("state").is_none(), "the machine that wrote it knows how far it came");
-    assert_eq!(room(&mut bench, ALICE_PAD, "channel:ops")["unread"], 0, "all of it is one's own");
+    assert_eq!(room(&mut engines, ALICE_PAD, "channel:ops")["unread"], 0, "all of it is one's own");
 }
 
 #[test]
 fn a_reply_joins_the_thread_of_the_line_it_names() {
-    let mut bench = bench();
-    let first = say(&mut bench, ALICE, "dm:bob", "question").unwrap()["id"].clone();
-    let reply = |bench: &mut super::DaemonEngineFixture, at, room: &str, to: &Value| {
+    let mut engines = engines();
+    let first = say(&mut engines, ALICE, "dm:bob", "question").unwrap()["id"].clone();
+    let reply = |engines: &mut super::DaemonEngineFixture, at, room: &str, to: &Value| {
         let params = json!({"conversation": room, "text": "more", "thread": to});
-        bench.call(at, CONN, "person.send", params).map(|sent| sent["id"].clone())
+        engines.call(at, CONN, "person.send", params).map(|sent| sent["id"].clone())
     };
-    let second = reply(&mut bench, BOB, "dm:alice", &first).unwrap();
-    let third = reply(&mut bench, ALICE, "dm:bob", &second).unwrap();
-    let (_, _, payload) = said(&bench, ALICE).pop().unwrap();
+    let second = reply(&mut engines, BOB, "dm:alice", &first).unwrap();
+    let third = reply(&mut engines, ALICE, "dm:bob", &second).unwrap();
+    let (_, _, payload) = said(&engines, ALICE).pop().unwrap();
     assert_eq!(payload["message"]["contextId"], first, "a reply to a reply is in the same thread");
     for (at, room) in [(ALICE, "dm:bob"), (BOB, "dm:alice")] {
         let threads: Vec<Value> =
-            lines(&mut bench, at, room).iter().map(|line| line["thread"].clone()).collect();
+            lines(&mut engines, at, room).iter().map(|line| line["thread"].clone()).collect();
         assert_eq!(threads, [Value::Null, first.clone(), first.clone()]);
     }
-    let api = bench.session(ALICE, "api", json!({}));
+    let api = engines.session(ALICE, "api", json!({}));
     let params = json!({"to": "bob", "parts": [{"text": "x"}], "replyTo": third});
-    let result = bench.ask(&api, "msg.send", params).unwrap();
+    let result = engines.ask(&api, "msg.send", params).unwrap();
     assert_eq!(result["results"][0]["contextId"], first);
     let unknown = json!("01HF7YAT00AAAAAAAAAAAAAAAA");
-    assert_eq!(reply(&mut bench, ALICE, "dm:bob", &unknown), Err("not_found".into()));
+    assert_eq!(reply(&mut engines, ALICE, "dm:bob", &unknown), Err("not_found".into()));
     assert_eq!(
-        reply(&mut bench, ALICE, "dm:carol", &first),
+        reply(&mut engines, ALICE, "dm:carol", &first),
         Err("not_found".into()),
         "another room"
     );
@@ -129,14 +132,14 @@ fn a_reply_joins_the_thread_of_the_line_it_names() {
 
 #[test]
 fn a_line_is_stored_with_its_envelopes_or_not_at_all() {
-    let mut bench = bench();
-    bench.take_offline(ALICE);
+    let mut engines = engines();
+    engines.take_offline(ALICE);
     for step in 0..12 {
         let faults = FaultPlan::nth(step, StoreFaultMode::Lost, StoreError::Full);
-        bench.set_faults(ALICE, faults);
-        let sent = say(&mut bench, ALICE, "dm:bob", "hello");
-        bench.set_faults(ALICE, FaultPlan::none());
-        let rows = |table: &str| bench.count(ALICE, &format!("SELECT count(*) FROM {table}"));
+        engines.set_faults(ALICE, faults);
+        let sent = say(&mut engines, ALICE, "dm:bob", "hello");
+        engines.set_faults(ALICE, FaultPlan::none());
+        let rows = |table: &str| engines.count(ALICE, &format!("SELECT count(*) FROM {table}"));
         let lines = rows("lines");
         let copies = rows("line_copies");
         let queued = rows("outbox WHERE type = 'message'");
@@ -146,7 +149,7 @@ fn a_line_is_stored_with_its_envelopes_or_not_at_all() {
 
 #[test]
 fn lines_are_refused_in_a_fixed_order_and_nothing_is_stored() {
-    let mut bench = bench();
+    let mut engines = engines();
     let secret = "AKIAIOSFODNN7EXAMPLQ";
     let long = "x".repeat(8_001);
     for (room, text, code) in [
@@ -155,19 +158,19 @@ fn lines_are_refused_in_a_fixed_order_and_nothing_is_stored() {
         ("dm:bob", long.as_str(), "too_large"),
         ("dm:bob", secret, "secret_refused"),
     ] {
-        assert_eq!(say(&mut bench, ALICE, room, text), Err(code.into()), "{room}");
+        assert_eq!(say(&mut engines, ALICE, room, text), Err(code.into()), "{room}");
     }
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 0);
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM outbox WHERE type = 'message'"), 0);
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM lines"), 0);
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM outbox WHERE type = 'message'"), 0);
     let longest = "😀".repeat(4_000);
-    say(&mut bench, ALICE, "dm:bob", &longest).unwrap();
-    assert_eq!(texts(&mut bench, BOB, "dm:alice"), [longest]);
+    say(&mut engines, ALICE, "dm:bob", &longest).unwrap();
+    assert_eq!(texts(&mut engines, BOB, "dm:alice"), [longest]);
 }
 
 #[test]
 fn a_line_by_an_agent_is_one_text_and_nothing_else() {
-    let mut bench = bench();
-    let api = bench.session(ALICE, "api", json!({}));
+    let mut engines = engines();
+    let api = engines.session(ALICE, "api", json!({}));
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
     for (name, value) in [
         ("kind", json!("task")),
@@ -187,51 +190,55 @@ fn a_line_by_an_agent_is_one_text_and_nothing_else() {
     ] {
         let mut params = json!({"to": "bob", "parts": [{"text": "x"}]});
         params[name] = value;
-        assert_eq!(bench.ask(&api, "msg.send", params), Err("invalid_request".into()), "{name}");
+        assert_eq!(engines.ask(&api, "msg.send", params), Err("invalid_request".into()), "{name}");
     }
     let many = json!({"to": "#nothing", "parts": [{"text": "x"}]});
-    assert_eq!(bench.ask(&api, "msg.send", many), Err("not_found".into()));
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 0);
+    assert_eq!(engines.ask(&api, "msg.send", many), Err("not_found".into()));
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM lines"), 0);
 }
 
 #[test]
 fn a_repeat_with_its_id_gives_the_first_result_and_another_line_is_refused() {
-    let mut bench = bench();
-    let send = |bench: &mut super::DaemonEngineFixture, room: &str, text: &str| {
+    let mut engines = engines();
+    let send = |engines: &mut super::DaemonEngineFixture, room: &str, text: &str| {
         let params = json!({"conversation": room, "text": text, "clientId": "one"});
-        bench.call(ALICE, CONN, "person.send", params)
+        engines.call(ALICE, CONN, "person.send", params)
     };
-    let first = send(&mut bench, "dm:bob", "hello").unwrap();
-    assert_eq!(send(&mut bench, "dm:bob", "hello").unwrap(), first);
-    assert_eq!(send(&mut bench, "dm:bob", "other"), Err("invalid_request".into()));
-    assert_eq!(send(&mut bench, "dm:carol", "hello"), Err("invalid_request".into()));
-    assert_eq!(texts(&mut bench, BOB, "dm:alice"), ["hello"]);
-    let api = bench.session(ALICE, "api", json!({}));
+    let first = send(&mut engines, "dm:bob", "hello").unwrap();
+    assert_eq!(send(&mut engines, "dm:bob", "hello").unwrap(), first);
+    assert_eq!(send(&mut engines, "dm:bob", "other"), Err("invalid_request".into()));
+    assert_eq!(send(&mut engines, "dm:carol", "hello"), Err("invalid_request".into()));
+    assert_eq!(texts(&mut engines, BOB, "dm:alice"), ["hello"]);
+    let api = engines.session(ALICE, "api", json!({}));
     let params = json!({"to": "bob", "parts": [{"text": "hello"}], "idempotencyKey": "one"});
-    let by_agent = bench.ask(&api, "msg.send", params.clone()).unwrap();
-    assert_eq!(bench.ask(&api, "msg.send", params).unwrap(), by_agent, "each has keys of its own");
-    assert_eq!(texts(&mut bench, BOB, "dm:alice").len(), 2);
+    let by_agent = engines.ask(&api, "msg.send", params.clone()).unwrap();
+    assert_eq!(
+        engines.ask(&api, "msg.send", params).unwrap(),
+        by_agent,
+        "each has keys of its own"
+    );
+    assert_eq!(texts(&mut engines, BOB, "dm:alice").len(), 2);
     // A week later the id is forgotten.
-    bench.now.wall = bench.now.wall.plus(messaging_core::limits::TTL_MS);
-    let again = send(&mut bench, "dm:bob", "other").unwrap();
+    engines.now.wall = engines.now.wall.plus(messaging_core::limits::TTL_MS);
+    let again = send(&mut engines, "dm:bob", "other").unwrap();
     assert_ne!(again["id"], first["id"]);
 }
 
 #[test]
 fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
-    let mut bench = bench();
-    let api = bench.session(ALICE, "api", json!({}));
-    let suggest = |bench: &mut super::DaemonEngineFixture, email: &str| {
+    let mut engines = engines();
+    let api = engines.session(ALICE, "api", json!({}));
+    let suggest = |engines: &mut super::DaemonEngineFixture, email: &str| {
         let params =
             json!({"to": "alice", "parts": [{"text": "ask them"}], "request": {"contact": email}});
-        bench.ask(&api, "msg.send", params)
+        engines.ask(&api, "msg.send", params)
     };
 
-    let line = suggest(&mut bench, "Ada@b.example").unwrap()["results"][0]["envelopeId"].clone();
-    suggest(&mut bench, "ada@b.example").unwrap();
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), 2, "the line is filed again");
+    let line = suggest(&mut engines, "Ada@b.example").unwrap()["results"][0]["envelopeId"].clone();
+    suggest(&mut engines, "ada@b.example").unwrap();
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM lines"), 2, "the line is filed again");
 
-    let list = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap();
+    let list = engines.call(ALICE, CONN, "notice.list", json!({})).unwrap();
     assert_eq!(list["counts"], json!({"unread": 2, "requests": 1}), "and the wish is not");
     let id = format!("r_{}", line.as_str().unwrap());
     let notices = list["notices"].as_array().unwrap();
@@ -240,25 +247,25 @@ fn a_suggestion_is_a_line_to_ones_person_and_a_request_that_waits() {
     assert_eq!(request["conversation"], "agent:alice/api");
     assert_eq!(request["from"], json!({"name": "alice"}));
 
-    bench.call(ALICE, CONN, "notice.ack", json!({"ids": [id]})).unwrap();
-    let counts = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
+    engines.call(ALICE, CONN, "notice.ack", json!({"ids": [id]})).unwrap();
+    let counts = engines.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
     assert_eq!(counts["requests"], 1, "seeing it answers nothing");
 
     for n in 1..10 {
-        suggest(&mut bench, &format!("n{n}@b.example")).unwrap();
+        suggest(&mut engines, &format!("n{n}@b.example")).unwrap();
     }
     assert_eq!(
-        suggest(&mut bench, "n10@b.example"),
+        suggest(&mut engines, "n10@b.example"),
         Err("rate_limited".into()),
         "ten of one agent"
     );
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM suggestions"), 10);
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM suggestions"), 10);
 
-    bench.leave(&api);
-    bench.now.wall = bench.now.wall.plus(25 * 3_600_000);
-    bench.advance(61_000);
+    engines.leave(&api);
+    engines.now.wall = engines.now.wall.plus(25 * 3_600_000);
+    engines.advance(61_000);
     assert_eq!(
-        bench.count(ALICE, "SELECT count(*) FROM suggestions"),
+        engines.count(ALICE, "SELECT count(*) FROM suggestions"),
         0,
         "they end with the session"
     );

@@ -4,81 +4,81 @@
 use serde_json::{Value, json};
 
 use super::{
-    ALICE, BOB, CAROL, CONN, DaemonEngineFixture, agent_says, arrives, bench, found, line, say,
+    ALICE, BOB, CAROL, CONN, DaemonEngineFixture, arrives, engines, found, line, post_as_agent, say,
 };
 
 #[test]
 fn chat_is_limited_to_fifty_a_minute_per_device_with_a_retry_time() {
-    let mut bench = bench();
-    found(&mut bench, ALICE, "ops", &["bob"]);
+    let mut engines = engines();
+    found(&mut engines, ALICE, "ops", &["bob"]);
     for n in 1..50 {
-        say(&mut bench, ALICE, "dm:bob", &format!("{n}")).unwrap();
+        say(&mut engines, ALICE, "dm:bob", &format!("{n}")).unwrap();
     }
-    let rows = bench.count(ALICE, "SELECT count(*) FROM lines");
+    let rows = engines.count(ALICE, "SELECT count(*) FROM lines");
     let params = json!({"conversation": "dm:bob", "text": "one more"});
-    let call = bench.begin(ALICE, CONN, "person.send", params);
-    bench.settle();
-    let error = bench.error(ALICE, &call);
+    let call = engines.begin(ALICE, CONN, "person.send", params);
+    engines.settle();
+    let error = engines.error(ALICE, &call);
     assert_eq!(error["data"]["code"], "rate_limited");
     assert!((1..=1_200).contains(&error["data"]["retryAfterMs"].as_u64().unwrap()), "{error}");
     assert!(error["message"].as_str().unwrap().contains("try again in"), "{error}");
     assert_eq!(
-        say(&mut bench, ALICE, "channel:ops", "x"),
+        say(&mut engines, ALICE, "channel:ops", "x"),
         Err("rate_limited".into()),
         "any machine"
     );
     let invite = json!({"name": "ops", "persons": ["carol"]});
-    assert_eq!(bench.call(ALICE, CONN, "channel.invite", invite), Err("rate_limited".into()));
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines"), rows, "nothing is stored");
-    say(&mut bench, ALICE, "dm:carol", "another machine").unwrap();
-    bench.advance(1_300);
-    say(&mut bench, ALICE, "dm:bob", "later").unwrap();
+    assert_eq!(engines.call(ALICE, CONN, "channel.invite", invite), Err("rate_limited".into()));
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM lines"), rows, "nothing is stored");
+    say(&mut engines, ALICE, "dm:carol", "another machine").unwrap();
+    engines.advance(1_300);
+    say(&mut engines, ALICE, "dm:bob", "later").unwrap();
 }
 
 #[test]
 fn agent_chat_is_limited_to_thirty_an_hour_per_person_across_rooms() {
-    let mut bench = bench();
-    found(&mut bench, ALICE, "ops", &["bob", "carol"]);
-    let [api, web] = bench.sessions([(ALICE, "api"), (ALICE, "web")]);
+    let mut engines = engines();
+    found(&mut engines, ALICE, "ops", &["bob", "carol"]);
+    let [api, web] = engines.sessions([(ALICE, "api"), (ALICE, "web")]);
     for n in 0..30 {
         let (session, to) = [(&api, "bob"), (&web, "#ops")][n % 2];
-        agent_says(&mut bench, session, to, "x").unwrap();
-        bench.advance(3_000);
+        post_as_agent(&mut engines, session, to, "x").unwrap();
+        engines.advance(3_000);
     }
     for to in ["bob", "#ops"] {
-        assert_eq!(agent_says(&mut bench, &api, to, "x"), Err("rate_limited".into()), "{to}");
+        assert_eq!(post_as_agent(&mut engines, &api, to, "x"), Err("rate_limited".into()), "{to}");
     }
-    agent_says(&mut bench, &api, "carol", "x").unwrap();
-    agent_says(&mut bench, &api, "alice", "one's own person is no other").unwrap();
-    say(&mut bench, ALICE, "dm:bob", "the person is no agent").unwrap();
-    bench.skip(3_600_000);
-    bench.advance(60_000);
-    agent_says(&mut bench, &api, "bob", "x").unwrap();
+    post_as_agent(&mut engines, &api, "carol", "x").unwrap();
+    post_as_agent(&mut engines, &api, "alice", "one's own person is no other").unwrap();
+    say(&mut engines, ALICE, "dm:bob", "the person is no agent").unwrap();
+    engines.skip(3_600_000);
+    engines.advance(60_000);
+    post_as_agent(&mut engines, &api, "bob", "x").unwrap();
 }
 
 #[test]
 fn agent_chat_with_no_recipient_device_is_rate_limited_too() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
-    let [api, web] = bench.sessions([(0, "api"), (0, "web")]);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let [api, web] = engines.sessions([(0, "api"), (0, "web")]);
     for n in 0..50 {
-        agent_says(&mut bench, [&api, &web][n % 2], "alice", "x").unwrap();
+        post_as_agent(&mut engines, [&api, &web][n % 2], "alice", "x").unwrap();
     }
-    let more = agent_says(&mut bench, &api, "alice", "x");
+    let more = post_as_agent(&mut engines, &api, "alice", "x");
     assert_eq!(more, Err("rate_limited".into()));
-    assert_eq!(bench.count(0, "SELECT count(*) FROM lines"), 50);
-    agent_says(&mut bench, &api, "bob", "another machine").unwrap();
-    bench.advance(1_300);
-    agent_says(&mut bench, &web, "alice", "x").unwrap();
+    assert_eq!(engines.count(0, "SELECT count(*) FROM lines"), 50);
+    post_as_agent(&mut engines, &api, "bob", "another machine").unwrap();
+    engines.advance(1_300);
+    post_as_agent(&mut engines, &web, "alice", "x").unwrap();
 }
 
 #[test]
 fn receiver_also_refuses_agent_chat_over_the_rate_limit() {
-    let mut bench = bench();
+    let mut engines = engines();
 
     let answers: Vec<String> = (0..31)
         .map(|n| {
-            bench.advance(2_000);
-            arrives(&mut bench, BOB, ALICE, Some("api"), line(n, "x"))
+            engines.advance(2_000);
+            arrives(&mut engines, BOB, ALICE, Some("api"), line(n, "x"))
         })
         .collect();
     assert!(answers[..30].iter().all(|answer| answer == "delivered"), "{answers:?}");
@@ -86,26 +86,26 @@ fn receiver_also_refuses_agent_chat_over_the_rate_limit() {
 
     let phone = super::BOB_PHONE;
     assert_eq!(
-        arrives(&mut bench, phone, ALICE, Some("b"), line(40, "x")),
+        arrives(&mut engines, phone, ALICE, Some("b"), line(40, "x")),
         "rejected rate_limited",
         "of one person"
     );
     assert_eq!(
-        arrives(&mut bench, BOB, ALICE, Some("api"), line(3, "x")),
+        arrives(&mut engines, BOB, ALICE, Some("api"), line(3, "x")),
         "delivered",
         "what is here is no more"
     );
-    assert_eq!(arrives(&mut bench, CAROL, ALICE, Some("api"), line(41, "x")), "delivered");
+    assert_eq!(arrives(&mut engines, CAROL, ALICE, Some("api"), line(41, "x")), "delivered");
     assert_eq!(
-        arrives(&mut bench, BOB, ALICE, None, line(42, "x")),
+        arrives(&mut engines, BOB, ALICE, None, line(42, "x")),
         "delivered",
         "a person is no agent"
     );
     assert_eq!(
-        arrives(&mut bench, super::ALICE_PAD, ALICE, Some("own"), line(43, "x")),
+        arrives(&mut engines, super::ALICE_PAD, ALICE, Some("own"), line(43, "x")),
         "delivered"
     );
 
-    let all: Value = bench.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
+    let all: Value = engines.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"].clone();
     assert_eq!(all["unread"], 33);
 }

@@ -8,21 +8,21 @@ use crate::DaemonInput;
 use crate::config::ChatRetention;
 
 fn with_unread_message(retention: ChatRetention) -> DaemonEngineFixture {
-    let mut bench = DaemonEngineFixture::two_with_admin_clients();
-    bench.configure(0, |config| config.retention.chats = retention);
-    bench.admin(0);
-    say(&mut bench, 1, "dm:alice", "keep me").unwrap();
-    bench.settle();
-    bench
+    let mut engines = DaemonEngineFixture::two_with_admin_clients();
+    engines.configure(0, |config| config.retention.chats = retention);
+    engines.admin(0);
+    say(&mut engines, 1, "dm:alice", "keep me").unwrap();
+    engines.settle();
+    engines
 }
 
 /// Returns the numbers of messages and of alerts about them.
-fn after_days(bench: &mut DaemonEngineFixture, days: u64) -> (i64, i64) {
-    bench.skip(days * 86_400_000);
-    bench.advance(300_000);
+fn after_days(engines: &mut DaemonEngineFixture, days: u64) -> (i64, i64) {
+    engines.skip(days * 86_400_000);
+    engines.advance(300_000);
     (
-        bench.count(0, "SELECT count(*) FROM lines"),
-        bench.count(0, "SELECT count(*) FROM notices WHERE id LIKE 'a_chat%'"),
+        engines.count(0, "SELECT count(*) FROM lines"),
+        engines.count(0, "SELECT count(*) FROM notices WHERE id LIKE 'a_chat%'"),
     )
 }
 
@@ -33,17 +33,17 @@ fn default_limit_deletes_nothing_until_seven_days_after_its_alert() {
         (100, ChatRetention::Unset(30)),
         (1, ChatRetention::Days(30)),
     ] {
-        let mut bench = with_unread_message(running);
-        bench.daemons[0].config.retention.chats = ChatRetention::Unset(30);
+        let mut engines = with_unread_message(running);
+        engines.daemons[0].config.retention.chats = ChatRetention::Unset(30);
         assert_eq!(
-            [22, absence, 6, 1].map(|days| after_days(&mut bench, days)),
+            [22, absence, 6, 1].map(|days| after_days(&mut engines, days)),
             [(1, 0), (1, 1), (1, 1), (0, 1)]
         );
-        let page = bench
+        let page = engines
             .call(0, CONN, "conv.read", json!({"conversation": "dm:bob", "copies": true}))
             .unwrap();
         assert_eq!(page["deleted"], json!({"count": 1, "unread": 1}));
-        let list = bench.call(0, CONN, "conv.list", json!({"copies": true})).unwrap();
+        let list = engines.call(0, CONN, "conv.list", json!({"copies": true})).unwrap();
         assert_eq!(list["conversations"][0]["conversation"], "dm:bob");
     }
 }
@@ -59,19 +59,19 @@ fn longer_of_the_running_and_the_stored_limit_applies() {
         (Unlimited, Days(3), 1),
         (Days(3), Days(3), 0),
     ] {
-        let mut bench = with_unread_message(running);
-        bench.daemons[0].config.retention.chats = stored;
-        after_days(&mut bench, 31);
-        bench.input(0, DaemonInput::ChatRetentionRead(stored));
-        assert_eq!(after_days(&mut bench, 9), (kept, 0), "{running:?}, {stored:?}");
+        let mut engines = with_unread_message(running);
+        engines.daemons[0].config.retention.chats = stored;
+        after_days(&mut engines, 31);
+        engines.input(0, DaemonInput::ChatRetentionRead(stored));
+        assert_eq!(after_days(&mut engines, 9), (kept, 0), "{running:?}, {stored:?}");
     }
 }
 
 #[test]
 fn size_limit_alerts_before_deleting() {
-    let mut bench = with_unread_message(ChatRetention::Unlimited);
+    let mut engines = with_unread_message(ChatRetention::Unlimited);
     for (mebibytes, expected) in [(110, (2, 0)), (120, (3, 1)), (128, (3, 1))] {
-        let store = bench.kill(0);
+        let store = engines.kill(0);
         store
             .write(|tx| tx.execute("UPDATE lines SET bytes = ?1 WHERE seq = 1", [mebibytes << 20]))
             .unwrap();
@@ -80,31 +80,31 @@ fn size_limit_alerts_before_deleting() {
                 tx.execute("UPDATE kv SET value = ?1 WHERE key = 'chat.seq'", [mebibytes * 61 - 1])
             })
             .unwrap();
-        bench.start(0, store);
-        say(&mut bench, 1, "dm:alice", "one more").unwrap();
-        assert_eq!(after_days(&mut bench, 0), expected);
+        engines.start(0, store);
+        say(&mut engines, 1, "dm:alice", "one more").unwrap();
+        assert_eq!(after_days(&mut engines, 0), expected);
     }
 }
 
 #[test]
 fn backlog_of_old_messages_is_deleted_in_batches() {
-    let mut bench = with_unread_message(ChatRetention::Days(1));
-    let store = bench.kill(0);
+    let mut engines = with_unread_message(ChatRetention::Days(1));
+    let store = engines.kill(0);
     store.write(|tx| (0..1_100).try_for_each(|number| super::filed(tx, number, "x"))).unwrap();
-    bench.start(0, store);
-    assert_eq!(after_days(&mut bench, 2), (0, 0));
+    engines.start(0, store);
+    assert_eq!(after_days(&mut engines, 2), (0, 0));
 }
 
 #[test]
 fn expired_direct_messages_alert_their_sender_once() {
-    let mut bench = DaemonEngineFixture::two_with_admin_clients();
-    bench.kill(1);
+    let mut engines = DaemonEngineFixture::two_with_admin_clients();
+    engines.kill(1);
     for text in ["one", "two"] {
-        say(&mut bench, 0, "dm:bob", text).unwrap();
+        say(&mut engines, 0, "dm:bob", text).unwrap();
     }
-    bench.settle();
-    after_days(&mut bench, 8);
-    assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_unconfirmed_bob'"), 1);
-    after_days(&mut bench, 83);
-    assert_eq!(bench.count(0, "SELECT count(*) FROM notices WHERE id = 'a_expired_bob'"), 1);
+    engines.settle();
+    after_days(&mut engines, 8);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_unconfirmed_bob'"), 1);
+    after_days(&mut engines, 83);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_expired_bob'"), 1);
 }

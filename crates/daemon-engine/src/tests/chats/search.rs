@@ -3,56 +3,56 @@
 
 use serde_json::{Value, json};
 
-use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, arrives, bench, found, line, say};
+use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, arrives, engines, found, line, say};
 
-fn find(bench: &mut DaemonEngineFixture, query: &str) -> Vec<String> {
-    let hits = bench.call(ALICE, CONN, "search", json!({"query": query, "limit": 100})).unwrap();
+fn find(engines: &mut DaemonEngineFixture, query: &str) -> Vec<String> {
+    let hits = engines.call(ALICE, CONN, "search", json!({"query": query, "limit": 100})).unwrap();
     let hits = hits["hits"].as_array().unwrap().iter();
     hits.map(|hit| hit["text"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
 fn every_word_must_occur_somewhere_newest_first() {
-    let mut bench = bench();
-    found(&mut bench, ALICE, "ops", &["bob"]);
-    arrives(&mut bench, BOB, ALICE, None, line(1, "the deployment failed"));
-    arrives(&mut bench, CAROL, ALICE, None, line(2, "failed: redeployment of ops"));
-    say(&mut bench, ALICE, "channel:ops", "deployment works").unwrap();
+    let mut engines = engines();
+    found(&mut engines, ALICE, "ops", &["bob"]);
+    arrives(&mut engines, BOB, ALICE, None, line(1, "the deployment failed"));
+    arrives(&mut engines, CAROL, ALICE, None, line(2, "failed: redeployment of ops"));
+    say(&mut engines, ALICE, "channel:ops", "deployment works").unwrap();
 
     assert_eq!(
-        find(&mut bench, "deployment"),
+        find(&mut engines, "deployment"),
         ["deployment works", "failed: redeployment of ops", "the deployment failed"]
     );
-    assert_eq!(find(&mut bench, " FAILED  ployment\t").len(), 2);
+    assert_eq!(find(&mut engines, " FAILED  ployment\t").len(), 2);
     assert_eq!(
-        find(&mut bench, "failed of"),
+        find(&mut engines, "failed of"),
         ["failed: redeployment of ops"],
         "short words count too"
     );
-    assert_eq!(find(&mut bench, "failed xy"), Vec::<String>::new());
-    assert_eq!(find(&mut bench, "   "), Vec::<String>::new());
+    assert_eq!(find(&mut engines, "failed xy"), Vec::<String>::new());
+    assert_eq!(find(&mut engines, "   "), Vec::<String>::new());
 
     let hits =
-        bench.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 2})).unwrap();
+        engines.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 2})).unwrap();
     assert_eq!(
         (&hits["more"], &hits["hits"][0]["conversation"]),
         (&json!(true), &json!("channel:ops"))
     );
 
     let hits =
-        bench.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 3})).unwrap();
+        engines.call(ALICE, CONN, "search", json!({"query": "deployment", "limit": 3})).unwrap();
     assert_eq!(hits["more"], false);
 
     for (room, count) in [("dm:bob", 1), ("dm:carol", 1), ("channel:ops", 1), ("dm:alice", 0)] {
         let params = json!({"query": "deployment", "conversation": room});
-        let hits = bench.call(ALICE, CONN, "search", params).unwrap();
+        let hits = engines.call(ALICE, CONN, "search", params).unwrap();
         assert_eq!(hits["hits"].as_array().unwrap().len(), count, "{room}");
     }
 }
 
 #[test]
 fn substring_search_finds_chat_messages_in_any_script() {
-    let mut bench = bench();
+    let mut engines = engines();
     let lines = [
         ("state-of-the-art", "of-the"),
         ("she said \"no\"", "\"no\""),
@@ -70,18 +70,18 @@ fn substring_search_finds_chat_messages_in_any_script() {
         ("under_score and %percent%", "_score %per"),
     ];
     for (n, (text, _)) in lines.iter().enumerate() {
-        arrives(&mut bench, BOB, ALICE, None, line(n as u64, text));
-        bench.advance(1_000);
+        arrives(&mut engines, BOB, ALICE, None, line(n as u64, text));
+        engines.advance(1_000);
     }
     for (text, query) in lines {
-        assert_eq!(find(&mut bench, query), [text], "{query}");
+        assert_eq!(find(&mut engines, query), [text], "{query}");
     }
 }
 
 #[test]
 fn a_query_is_never_a_command() {
-    let mut bench = bench();
-    arrives(&mut bench, BOB, ALICE, None, line(1, "alpha beta"));
+    let mut engines = engines();
+    arrives(&mut engines, BOB, ALICE, None, line(1, "alpha beta"));
     for query in [
         "alpha OR gamma",
         "alpha NOT beta",
@@ -101,20 +101,20 @@ fn a_query_is_never_a_command() {
         "al_ha",
         "alph%",
     ] {
-        assert_eq!(find(&mut bench, query), Vec::<String>::new(), "{query}");
+        assert_eq!(find(&mut engines, query), Vec::<String>::new(), "{query}");
     }
-    assert_eq!(find(&mut bench, "alpha and"), Vec::<String>::new());
-    assert_eq!(find(&mut bench, "alpha"), ["alpha beta"]);
+    assert_eq!(find(&mut engines, "alpha and"), Vec::<String>::new());
+    assert_eq!(find(&mut engines, "alpha"), ["alpha beta"]);
 }
 
 #[test]
 fn agents_search_the_persons_rooms_and_nobodys_mail() {
-    let mut bench = bench();
-    let [api, _] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
-    bench.advance(3_000);
-    bench.send(&api, "bob/web@desk", "findme in mail");
-    arrives(&mut bench, BOB, ALICE, None, line(1, "findme in a line"));
-    let hits = bench.call(ALICE, api.conn, "search", json!({"query": "findme"})).unwrap();
+    let mut engines = engines();
+    let [api, _] = engines.sessions([(ALICE, "api"), (BOB, "web")]);
+    engines.advance(3_000);
+    engines.send(&api, "bob/web@desk", "findme in mail");
+    arrives(&mut engines, BOB, ALICE, None, line(1, "findme in a line"));
+    let hits = engines.call(ALICE, api.conn, "search", json!({"query": "findme"})).unwrap();
     let texts: Vec<&Value> =
         hits["hits"].as_array().unwrap().iter().map(|hit| &hit["text"]).collect();
     assert_eq!(texts, ["findme in a line"]);
@@ -122,28 +122,28 @@ fn agents_search_the_persons_rooms_and_nobodys_mail() {
 
 #[test]
 fn a_large_room_is_searched_like_a_small_one() {
-    let mut bench = bench();
-    let store = bench.kill(ALICE);
+    let mut engines = engines();
+    let store = engines.kill(ALICE);
     let store = super::super::fixture::write(store, |tx| {
         for n in 0..5_100_u64 {
             super::filed(tx, 9_000 + n, &format!("line number {n}"))?;
         }
         Ok(())
     });
-    bench.start(ALICE, store);
-    bench.settle();
-    bench.admin(ALICE);
+    engines.start(ALICE, store);
+    engines.settle();
+    engines.admin(ALICE);
 
     for room in [json!("dm:bob"), Value::Null] {
         let mut params = json!({"query": "number 17", "limit": 100});
         if !room.is_null() {
             params["conversation"] = room;
         }
-        let hits = bench.call(ALICE, CONN, "search", params).unwrap();
+        let hits = engines.call(ALICE, CONN, "search", params).unwrap();
         assert_eq!(hits["hits"].as_array().unwrap().len(), 100);
         assert_eq!(hits["hits"][0]["text"], "line number 5017");
     }
-    assert_eq!(find(&mut bench, "5099"), ["line number 5099"]);
+    assert_eq!(find(&mut engines, "5099"), ["line number 5099"]);
 
     // One- and two-character terms: in the newest messages, in much older ones, and at the end of a
     // text.
@@ -153,7 +153,7 @@ fn a_large_room_is_searched_like_a_small_one() {
         ("日", 0, ""),
         ("明日", 0, ""),
     ] {
-        let found = find(&mut bench, query);
+        let found = find(&mut engines, query);
         assert_eq!(
             (found.len(), found.first().map_or("", String::as_str)),
             (count, first),
@@ -161,7 +161,7 @@ fn a_large_room_is_searched_like_a_small_one() {
         );
     }
 
-    let store = bench.kill(ALICE);
+    let store = engines.kill(ALICE);
     let store = super::super::fixture::write(store, |tx| {
         for n in 0..3_000_u64 {
             let text = match n {
@@ -174,15 +174,15 @@ fn a_large_room_is_searched_like_a_small_one() {
         }
         Ok(())
     });
-    bench.start(ALICE, store);
-    bench.settle();
-    bench.admin(ALICE);
+    engines.start(ALICE, store);
+    engines.settle();
+    engines.admin(ALICE);
 
-    assert_eq!(find(&mut bench, "明日"), ["会議は明日"]);
-    assert_eq!(find(&mut bench, "日"), ["会議は明日"]);
-    assert_eq!(find(&mut bench, "q"), ["xq", "q"]);
-    assert_eq!(find(&mut bench, "xq"), ["xq"]);
-    assert_eq!(find(&mut bench, "xz"), Vec::<String>::new());
+    assert_eq!(find(&mut engines, "明日"), ["会議は明日"]);
+    assert_eq!(find(&mut engines, "日"), ["会議は明日"]);
+    assert_eq!(find(&mut engines, "q"), ["xq", "q"]);
+    assert_eq!(find(&mut engines, "xq"), ["xq"]);
+    assert_eq!(find(&mut engines, "xz"), Vec::<String>::new());
 }
 
 #[test]
@@ -251,35 +251,35 @@ fn database_with_a_search_index_passes_the_integrity_check() {
 
 #[test]
 fn an_older_index_is_rebuilt_in_steps_and_still_serves_its_version() {
-    let mut bench = bench();
-    let indexed = |bench: &DaemonEngineFixture, word: &str| {
-        bench.count(ALICE, &format!("SELECT count(*) FROM lines_found('{word}')"))
+    let mut engines = engines();
+    let indexed = |engines: &DaemonEngineFixture, word: &str| {
+        engines.count(ALICE, &format!("SELECT count(*) FROM lines_found('{word}')"))
     };
 
     // The second round stands for a downgrade.
     for (first, total) in [(0, 1_000), (1_000, 2_000)] {
-        let store = bench.kill(ALICE);
+        let store = engines.kill(ALICE);
         let text = |n| format!("straße n{n}.");
         store
             .write(|tx| (first..first + 1_000).try_for_each(|n| super::filed(tx, n, &text(n))))
             .unwrap();
-        bench.start(ALICE, store);
-        bench.admin(ALICE);
+        engines.start(ALICE, store);
+        engines.admin(ALICE);
         let last = text(first + 999);
-        assert!(indexed(&bench, "strasse") < total);
-        assert_eq!(find(&mut bench, &last), [last.as_str()]);
+        assert!(indexed(&engines, "strasse") < total);
+        assert_eq!(find(&mut engines, &last), [last.as_str()]);
 
-        bench.advance(9_000);
-        assert_eq!([indexed(&bench, "strasse"), indexed(&bench, "straße")], [total; 2]);
+        engines.advance(9_000);
+        assert_eq!([indexed(&engines, "strasse"), indexed(&engines, "straße")], [total; 2]);
         for query in [last.clone(), last.to_uppercase()] {
-            assert_eq!(find(&mut bench, &query), [last.as_str()]);
+            assert_eq!(find(&mut engines, &query), [last.as_str()]);
         }
     }
 
-    let store = bench.kill(ALICE);
+    let store = engines.kill(ALICE);
     store
         .write(|tx| crate::store::lines::forget_room(tx, &"dm:bob".parse().unwrap(), 2_000))
         .unwrap();
-    bench.start(ALICE, store);
-    assert_eq!(bench.count(ALICE, "SELECT count(*) FROM lines_terms"), 0);
+    engines.start(ALICE, store);
+    assert_eq!(engines.count(ALICE, "SELECT count(*) FROM lines_terms"), 0);
 }

@@ -5,7 +5,7 @@ use messaging_ipc::latest::CopySource;
 use messaging_store::{StoreError, StoreTx};
 use serde_json::json;
 
-use super::{ALICE, CONN, bench, filed, id};
+use super::{ALICE, CONN, engines, filed, id};
 use crate::access::Permit;
 use crate::store::lines::{self, ChatTable, ReadScope};
 use crate::store::rooms::{self, RoomKey};
@@ -36,7 +36,7 @@ fn saved_counts_follow_every_kind_of_change() {
         (|tx, room| lines::forget_room(tx, room, 5).map(drop), 194),
     ];
     let room = "dm:bob".parse().unwrap();
-    let store = bench().kill(ALICE);
+    let store = engines().kill(ALICE);
     store.write(fill).unwrap();
 
     for (change, unread) in changes {
@@ -48,14 +48,17 @@ fn saved_counts_follow_every_kind_of_change() {
 
 #[test]
 fn saved_counts_are_replaced_after_a_downgrade() {
-    let mut bench = bench();
-    let store = bench.kill(ALICE);
+    let mut engines = engines();
+    let store = engines.kill(ALICE);
     store.write(fill).unwrap();
     store.write(|tx| tx.execute("UPDATE lines SET read_seq = seq WHERE seq <= 30", ())).unwrap();
 
-    bench.start(ALICE, store);
-    bench.admin(ALICE);
+    engines.start(ALICE, store);
+    engines.admin(ALICE);
 
-    assert_eq!(bench.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"]["unread"], 70);
-    assert_eq!(bench.count(ALICE, "SELECT sum(count) FROM unread_counts"), 170);
+    assert_eq!(
+        engines.call(ALICE, CONN, "notice.list", json!({})).unwrap()["counts"]["unread"],
+        70
+    );
+    assert_eq!(engines.count(ALICE, "SELECT sum(count) FROM unread_counts"), 170);
 }

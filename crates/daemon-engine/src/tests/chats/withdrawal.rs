@@ -21,48 +21,48 @@ const OPS: &str = "channel:ops";
 const NOTE: &str = "alice withdrew a message";
 
 fn team() -> DaemonEngineFixture {
-    let mut bench = super::bench();
-    (0..5).for_each(|at| connect_person(&mut bench, at));
-    bench
+    let mut engines = super::engines();
+    (0..5).for_each(|at| connect_person(&mut engines, at));
+    engines
 }
 
-fn write(bench: &mut DaemonEngineFixture, at: usize, room: &str, text: &str) -> Value {
-    let sent = say(bench, at, room, text).unwrap();
-    bench.advance(1_000);
+fn write(engines: &mut DaemonEngineFixture, at: usize, room: &str, text: &str) -> Value {
+    let sent = say(engines, at, room, text).unwrap();
+    engines.advance(1_000);
     sent["id"].clone()
 }
 
 /// Withdraws a message, and returns each device's state a moment later.
-fn withdraw(bench: &mut DaemonEngineFixture, at: usize, id: &Value) -> Vec<Value> {
-    bench.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
-    bench.advance(1_000);
-    let result = bench.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+fn withdraw(engines: &mut DaemonEngineFixture, at: usize, id: &Value) -> Vec<Value> {
+    engines.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+    engines.advance(1_000);
+    let result = engines.call(at, PERSON, "message.withdraw", json!({"id": id})).unwrap();
     result["devices"].as_array().unwrap().iter().map(|device| device["state"].clone()).collect()
 }
 
-fn shown(bench: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
+fn shown(engines: &mut DaemonEngineFixture, at: usize, room: &str) -> Vec<Value> {
     let params = json!({"conversation": room, "byTime": true, "copies": true});
-    let page = bench.call(at, CONN, "conv.read", params).unwrap();
+    let page = engines.call(at, CONN, "conv.read", params).unwrap();
     page["lines"].as_array().unwrap().iter().map(|line| line["text"].clone()).collect()
 }
 
-fn pass_days(bench: &mut DaemonEngineFixture, days: u64) {
-    bench.skip(days * DAY);
-    bench.advance(300_000);
+fn pass_days(engines: &mut DaemonEngineFixture, days: u64) {
+    engines.skip(days * DAY);
+    engines.advance(300_000);
 }
 
-fn link(bench: &mut DaemonEngineFixture, first: usize, second: usize) {
+fn link(engines: &mut DaemonEngineFixture, first: usize, second: usize) {
     for (at, other) in [(first, second), (second, first)] {
-        bench
+        engines
             .call(
                 at,
                 PERSON,
                 "history.set",
-                json!({"device": bench.machine(other), "linked": true}),
+                json!({"device": engines.machine(other), "linked": true}),
             )
             .unwrap();
     }
-    bench.advance(20_000);
+    engines.advance(20_000);
 }
 
 /// Builds the withdrawal of `line(number)`, dated as early as the test's start.
@@ -83,61 +83,61 @@ fn every_device_shows_the_note_in_the_same_place_however_long_it_was_away() {
         (21, 1, ALICE_PAD),
         (21, 2, ALICE),
     ] {
-        let mut bench = team();
-        let mut store = (leaves_after == 0).then(|| bench.kill(BOB));
-        found(&mut bench, ALICE, "ops", &["bob", "carol"]);
-        store = store.or_else(|| (leaves_after == 1).then(|| bench.kill(BOB)));
+        let mut engines = team();
+        let mut store = (leaves_after == 0).then(|| engines.kill(BOB));
+        found(&mut engines, ALICE, "ops", &["bob", "carol"]);
+        store = store.or_else(|| (leaves_after == 1).then(|| engines.kill(BOB)));
         let [_, wrong, _] = [(CAROL, "before"), (ALICE, "wrong"), (CAROL, "after")]
-            .map(|(at, text)| write(&mut bench, at, OPS, text));
-        let store = store.unwrap_or_else(|| bench.kill(BOB));
-        assert_eq!(withdraw(&mut bench, by, &wrong)[BOB], "waiting");
+            .map(|(at, text)| write(&mut engines, at, OPS, text));
+        let store = store.unwrap_or_else(|| engines.kill(BOB));
+        assert_eq!(withdraw(&mut engines, by, &wrong)[BOB], "waiting");
 
-        pass_days(&mut bench, days);
-        bench.start(BOB, store);
-        bench.admin(BOB);
-        bench.advance(600_000);
+        pass_days(&mut engines, days);
+        engines.start(BOB, store);
+        engines.admin(BOB);
+        engines.advance(600_000);
         for at in 0..5 {
             assert_eq!(
-                shown(&mut bench, at, OPS)[1..],
+                shown(&mut engines, at, OPS)[1..],
                 ["before", NOTE, "after"],
                 "{days} days, {leaves_after}, device {at}"
             );
-            assert_eq!(bench.count(at, "SELECT count(*) FROM unconfirmed"), 0);
+            assert_eq!(engines.count(at, "SELECT count(*) FROM unconfirmed"), 0);
         }
-        assert_eq!(withdraw(&mut bench, by, &wrong), ["withdrawn"; 5]);
+        assert_eq!(withdraw(&mut engines, by, &wrong), ["withdrawn"; 5]);
     }
 }
 
 #[test]
 fn a_withdrawal_reaches_subscribers_and_copies_and_leaves_nothing_unread() {
     for is_linked_first in [true, false] {
-        let mut bench = team();
-        let wrong = write(&mut bench, ALICE, "dm:bob", "wrong");
+        let mut engines = team();
+        let wrong = write(&mut engines, ALICE, "dm:bob", "wrong");
         if is_linked_first {
-            link(&mut bench, ALICE, ALICE_PAD);
+            link(&mut engines, ALICE, ALICE_PAD);
         }
-        bench.call(BOB, CONN, "conv.subscribe", json!({})).unwrap();
-        assert_eq!(withdraw(&mut bench, ALICE, &wrong), ["withdrawn"; 4]);
+        engines.call(BOB, CONN, "conv.subscribe", json!({})).unwrap();
+        assert_eq!(withdraw(&mut engines, ALICE, &wrong), ["withdrawn"; 4]);
 
-        assert_eq!(bench.daemons[BOB].events_of("conv").last().unwrap()["id"], wrong);
-        assert_eq!(super::room(&mut bench, BOB, "dm:alice")["unread"], 0);
-        assert_eq!(bench.count(BOB, "SELECT count(*) FROM notices WHERE line_id IS NOT NULL"), 0);
-        link(&mut bench, ALICE, ALICE_PAD);
-        assert_eq!(shown(&mut bench, ALICE_PAD, "dm:bob"), [NOTE]);
+        assert_eq!(engines.daemons[BOB].events_of("conv").last().unwrap()["id"], wrong);
+        assert_eq!(super::room(&mut engines, BOB, "dm:alice")["unread"], 0);
+        assert_eq!(engines.count(BOB, "SELECT count(*) FROM notices WHERE line_id IS NOT NULL"), 0);
+        link(&mut engines, ALICE, ALICE_PAD);
+        assert_eq!(shown(&mut engines, ALICE_PAD, "dm:bob"), [NOTE]);
     }
 }
 
 #[test]
 fn a_withdrawn_message_never_leaves_the_outbox() {
-    let mut bench = team();
-    bench.take_offline(ALICE);
-    let wrong = write(&mut bench, ALICE, "dm:bob", "wrong");
-    withdraw(&mut bench, ALICE, &wrong);
-    bench.relay.up = true;
-    bench.advance(120_000);
-    assert_eq!(shown(&mut bench, BOB, "dm:alice"), [NOTE]);
+    let mut engines = team();
+    engines.take_offline(ALICE);
+    let wrong = write(&mut engines, ALICE, "dm:bob", "wrong");
+    withdraw(&mut engines, ALICE, &wrong);
+    engines.relay.up = true;
+    engines.advance(120_000);
+    assert_eq!(shown(&mut engines, BOB, "dm:alice"), [NOTE]);
     assert!(
-        super::said(&bench, ALICE)
+        super::said(&engines, ALICE)
             .iter()
             .all(|(.., payload)| !payload.to_string().contains("wrong"))
     );
@@ -145,14 +145,14 @@ fn a_withdrawn_message_never_leaves_the_outbox() {
 
 #[test]
 fn only_an_unblocked_author_withdraws_and_only_in_time() {
-    let mut bench = team();
-    arrives(&mut bench, ALICE, BOB, None, line(1, "one"));
-    let two = write(&mut bench, ALICE, "dm:bob", "two");
-    assert!(bench.call(BOB, PERSON, "message.withdraw", json!({"id": two})).is_err());
-    arrives(&mut bench, CAROL, BOB, None, signal(1));
+    let mut engines = team();
+    arrives(&mut engines, ALICE, BOB, None, line(1, "one"));
+    let two = write(&mut engines, ALICE, "dm:bob", "two");
+    assert!(engines.call(BOB, PERSON, "message.withdraw", json!({"id": two})).is_err());
+    arrives(&mut engines, CAROL, BOB, None, signal(1));
 
-    arrives(&mut bench, CAROL, ALICE, None, line(2, "abuse"));
-    bench
+    arrives(&mut engines, CAROL, ALICE, None, line(2, "abuse"));
+    engines
         .call(
             ALICE,
             PERSON,
@@ -160,14 +160,14 @@ fn only_an_unblocked_author_withdraws_and_only_in_time() {
             json!({"subject": {"person": "carol"}, "chat": "blocked"}),
         )
         .unwrap();
-    arrives(&mut bench, CAROL, ALICE, None, signal(2));
-    assert_eq!(shown(&mut bench, ALICE, "dm:carol"), ["abuse"]);
+    arrives(&mut engines, CAROL, ALICE, None, signal(2));
+    assert_eq!(shown(&mut engines, ALICE, "dm:carol"), ["abuse"]);
 
-    pass_days(&mut bench, 5);
-    assert_eq!(withdraw(&mut bench, ALICE, &two)[BOB], "too_late");
-    pass_days(&mut bench, 4);
-    arrives(&mut bench, ALICE, BOB, None, signal(1));
-    assert_eq!(shown(&mut bench, BOB, "dm:alice"), ["one", "two"]);
+    pass_days(&mut engines, 5);
+    assert_eq!(withdraw(&mut engines, ALICE, &two)[BOB], "too_late");
+    pass_days(&mut engines, 4);
+    arrives(&mut engines, ALICE, BOB, None, signal(1));
+    assert_eq!(shown(&mut engines, BOB, "dm:alice"), ["one", "two"]);
 }
 
 #[test]
@@ -176,45 +176,45 @@ fn a_withdrawal_is_not_sent_again_to_somebody_removed_or_blocked() {
         (OPS, "channel.remove", json!({"name": "ops", "persons": ["bob"]})),
         ("dm:bob", "grant.set", json!({"subject": {"person": "bob"}, "chat": "blocked"})),
     ] {
-        let mut bench = team();
-        found(&mut bench, ALICE, "ops", &["bob"]);
-        bench.kill(BOB);
-        let wrong = write(&mut bench, ALICE, room, "wrong");
-        withdraw(&mut bench, ALICE, &wrong);
-        bench.call(ALICE, PERSON, method, params).unwrap();
+        let mut engines = team();
+        found(&mut engines, ALICE, "ops", &["bob"]);
+        engines.kill(BOB);
+        let wrong = write(&mut engines, ALICE, room, "wrong");
+        withdraw(&mut engines, ALICE, &wrong);
+        engines.call(ALICE, PERSON, method, params).unwrap();
 
-        pass_days(&mut bench, 8);
-        assert_eq!(withdraw(&mut bench, ALICE, &wrong)[BOB], "failed");
+        pass_days(&mut engines, 8);
+        assert_eq!(withdraw(&mut engines, ALICE, &wrong)[BOB], "failed");
     }
 }
 
 #[test]
 fn a_signal_from_an_agent_is_refused() {
-    let mut bench = team();
-    arrives(&mut bench, ALICE, BOB, None, line(1, "one"));
+    let mut engines = team();
+    arrives(&mut engines, ALICE, BOB, None, line(1, "one"));
     for (agent, expected) in [(Some("api"), "one"), (None, NOTE)] {
         let forged = ForgedEnvelope {
             from_agent: agent,
             ..personal(super::SealedType::Message, line(2, "x"))
         };
-        let envelope = bench.forge(ALICE, BOB, forged);
-        bench.deliver(BOB, &bench.reseal(ALICE, BOB, envelope, &signal(1)));
-        assert_eq!(shown(&mut bench, BOB, "dm:alice"), [expected]);
+        let envelope = engines.forge(ALICE, BOB, forged);
+        engines.deliver(BOB, &engines.reseal(ALICE, BOB, envelope, &signal(1)));
+        assert_eq!(shown(&mut engines, BOB, "dm:alice"), [expected]);
     }
 }
 
 #[test]
 fn only_the_person_removes_messages() {
-    let mut bench = team();
-    let id = write(&mut bench, ALICE, "dm:bob", "stays");
+    let mut engines = team();
+    let id = write(&mut engines, ALICE, "dm:bob", "stays");
     for (conn, tier) in [(700, SocketTier::Agent), (701, SocketTier::Admin)] {
-        bench.open_client(ALICE, conn, tier, ClientProcessAncestry::default());
+        engines.open_client(ALICE, conn, tier, ClientProcessAncestry::default());
         for (method, params) in [
             ("message.withdraw", json!({"id": id})),
             ("message.delete", json!({"id": id})),
             ("conv.clear", json!({"conversation": "dm:bob"})),
         ] {
-            assert_eq!(bench.call(ALICE, conn, method, params), Err("forbidden".into()));
+            assert_eq!(engines.call(ALICE, conn, method, params), Err("forbidden".into()));
         }
     }
 }
@@ -222,36 +222,38 @@ fn only_the_person_removes_messages() {
 #[test]
 fn a_removed_message_is_confirmed_but_returns_neither_from_its_author_nor_as_a_copy() {
     for cause in ["delete", "clear", "withdraw", "age"] {
-        let mut bench = team();
+        let mut engines = team();
         for at in [BOB, BOB_PHONE] {
-            arrives(&mut bench, ALICE, at, None, line(1, "gone"));
+            arrives(&mut engines, ALICE, at, None, line(1, "gone"));
         }
         match cause {
             "delete" => {
-                drop(bench.call(BOB, PERSON, "message.delete", json!({"id": id(1)})).unwrap())
+                drop(engines.call(BOB, PERSON, "message.delete", json!({"id": id(1)})).unwrap())
             }
             "clear" => drop(
-                bench.call(BOB, PERSON, "conv.clear", json!({"conversation": "dm:alice"})).unwrap(),
+                engines
+                    .call(BOB, PERSON, "conv.clear", json!({"conversation": "dm:alice"}))
+                    .unwrap(),
             ),
-            "withdraw" => drop(arrives(&mut bench, ALICE, BOB, None, signal(1))),
+            "withdraw" => drop(arrives(&mut engines, ALICE, BOB, None, signal(1))),
             _ => {
-                bench.configure(BOB, |config| config.retention.chats = ChatRetention::Days(1));
-                bench.admin(BOB);
-                connect_person(&mut bench, BOB);
-                pass_days(&mut bench, 2);
+                engines.configure(BOB, |config| config.retention.chats = ChatRetention::Days(1));
+                engines.admin(BOB);
+                connect_person(&mut engines, BOB);
+                pass_days(&mut engines, 2);
             }
         }
 
-        arrives(&mut bench, CAROL, BOB, None, line(1, "same id"));
-        assert_eq!(arrives(&mut bench, ALICE, BOB, None, line(1, "gone")), "delivered");
-        link(&mut bench, BOB, BOB_PHONE);
-        assert!(!shown(&mut bench, BOB, "dm:alice").contains(&json!("gone")), "{cause}");
-        assert_eq!(shown(&mut bench, BOB, "dm:carol"), ["same id"]);
-        assert_eq!(shown(&mut bench, BOB_PHONE, "dm:alice"), ["gone"]);
+        arrives(&mut engines, CAROL, BOB, None, line(1, "same id"));
+        assert_eq!(arrives(&mut engines, ALICE, BOB, None, line(1, "gone")), "delivered");
+        link(&mut engines, BOB, BOB_PHONE);
+        assert!(!shown(&mut engines, BOB, "dm:alice").contains(&json!("gone")), "{cause}");
+        assert_eq!(shown(&mut engines, BOB, "dm:carol"), ["same id"]);
+        assert_eq!(shown(&mut engines, BOB_PHONE, "dm:alice"), ["gone"]);
 
-        pass_days(&mut bench, 101);
+        pass_days(&mut engines, 101);
         assert_eq!(
-            bench.count(BOB, "SELECT count(*) FROM tombstones WHERE person = 'alice'"),
+            engines.count(BOB, "SELECT count(*) FROM tombstones WHERE person = 'alice'"),
             i64::from(cause != "age")
         );
     }
@@ -276,34 +278,34 @@ fn only_a_persons_latest_thousand_unknown_ids_are_kept() {
 #[test]
 fn mail_disappears_unless_an_agent_has_seen_it() {
     for (address, is_held) in [("bob/web", true), ("bob/web", false), ("alice/docs", false)] {
-        let mut bench = if is_held {
+        let mut engines = if is_held {
             DaemonEngineFixture::reserved(&TWO)
         } else {
             DaemonEngineFixture::connected(&TWO)
         };
-        let (api, _) = bench.api_and_web();
-        bench.session(0, "docs", json!({}));
-        connect_person(&mut bench, 0);
-        let id = bench.send(&api, address, "deploy");
-        assert_eq!(bench.stage(&api, &id), if is_held { "held" } else { "delivered" });
+        let (api, _) = engines.api_and_web();
+        engines.session(0, "docs", json!({}));
+        connect_person(&mut engines, 0);
+        let id = engines.send(&api, address, "deploy");
+        assert_eq!(engines.stage(&api, &id), if is_held { "held" } else { "delivered" });
 
-        assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["withdrawn"]);
-        assert_eq!(bench.stage(&api, &id), "rejected forbidden");
+        assert_eq!(withdraw(&mut engines, 0, &json!(id)), ["withdrawn"]);
+        assert_eq!(engines.stage(&api, &id), "rejected forbidden");
         let stored = "SELECT count(*) FROM (SELECT id FROM inbox UNION SELECT id FROM held UNION SELECT id FROM sent_text)";
-        assert_eq!([0, 1].map(|at| bench.count(at, stored)), [0, 0]);
+        assert_eq!([0, 1].map(|at| engines.count(at, stored)), [0, 0]);
     }
 
     // The sender does not know yet that it was read.
-    let (mut bench, api, web) = DaemonEngineFixture::alice_and_bob();
-    connect_person(&mut bench, 0);
-    let id = bench.send(&api, "bob/web", "deploy");
-    bench.take_offline(0);
-    bench.ask(&web, "item.read", json!({"id": id})).unwrap();
-    assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["waiting"]);
-    bench.relay.up = true;
-    bench.advance(120_000);
-    assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["too_late"]);
-    assert_eq!(bench.count(1, "SELECT count(*) FROM inbox"), 1);
+    let (mut engines, api, web) = DaemonEngineFixture::alice_and_bob();
+    connect_person(&mut engines, 0);
+    let id = engines.send(&api, "bob/web", "deploy");
+    engines.take_offline(0);
+    engines.ask(&web, "item.read", json!({"id": id})).unwrap();
+    assert_eq!(withdraw(&mut engines, 0, &json!(id)), ["waiting"]);
+    engines.relay.up = true;
+    engines.advance(120_000);
+    assert_eq!(withdraw(&mut engines, 0, &json!(id)), ["too_late"]);
+    assert_eq!(engines.count(1, "SELECT count(*) FROM inbox"), 1);
 }
 
 #[test]
@@ -312,14 +314,14 @@ fn no_byte_of_a_removed_message_stays_in_the_database_or_its_log() {
     const TRACE: &str = "ꙮ𐍈";
     for cause in ["message.withdraw", "message.delete", "age"] {
         let folder = tempfile::tempdir().unwrap();
-        let mut bench = DaemonEngineFixture::connected(&TWO);
+        let mut engines = DaemonEngineFixture::connected(&TWO);
         for at in 0..2 {
             let path = folder.path().join(format!("{at}.db"));
-            bench.kill(at).copy_to(&path).unwrap();
-            bench.daemons[at].config.retention.chats = ChatRetention::Days(1);
-            bench.start(at, SqlStore::open(&path, &LAYOUT, &[]).unwrap());
-            bench.admin(at);
-            connect_person(&mut bench, at);
+            engines.kill(at).copy_to(&path).unwrap();
+            engines.daemons[at].config.retention.chats = ChatRetention::Days(1);
+            engines.start(at, SqlStore::open(&path, &LAYOUT, &[]).unwrap());
+            engines.admin(at);
+            connect_person(&mut engines, at);
         }
         let has_trace = || {
             std::fs::read_dir(folder.path()).unwrap().any(|file| {
@@ -329,51 +331,51 @@ fn no_byte_of_a_removed_message_stays_in_the_database_or_its_log() {
         };
 
         // SQLite would by itself rewrite an index that loses a tenth of its rows.
-        let (api, web) = bench.api_and_web();
+        let (api, web) = engines.api_and_web();
         for _ in 0..12 {
-            bench.send(&api, "bob/web", "stays");
+            engines.send(&api, "bob/web", "stays");
         }
         let text = format!("a{TRACE}z");
         let ids =
-            [json!(bench.send(&api, "bob/web", &text)), write(&mut bench, 0, "dm:bob", &text)];
-        bench.advance(61_000);
+            [json!(engines.send(&api, "bob/web", &text)), write(&mut engines, 0, "dm:bob", &text)];
+        engines.advance(61_000);
         assert!(has_trace());
 
         if cause == "age" {
-            bench.ask(&web, "item.read", json!({"id": ids[0]})).unwrap();
-            pass_days(&mut bench, 31);
+            engines.ask(&web, "item.read", json!({"id": ids[0]})).unwrap();
+            pass_days(&mut engines, 31);
         } else {
             for at in 0..if cause == "message.delete" { 2 } else { 1 } {
                 for id in &ids {
-                    bench.call(at, PERSON, cause, json!({"id": id})).unwrap();
+                    engines.call(at, PERSON, cause, json!({"id": id})).unwrap();
                 }
             }
-            bench.settle();
+            engines.settle();
         }
         assert!(!has_trace(), "{cause}");
-        assert_eq!(bench.count(1, "SELECT count(*) FROM inbox_found('sta')"), 12);
+        assert_eq!(engines.count(1, "SELECT count(*) FROM inbox_found('sta')"), 12);
     }
 }
 
 #[test]
 fn mail_that_an_agent_fetched_without_marking_it_is_not_withdrawn() {
     for method in ["inbox.get", "conv.read", "inbox.list"] {
-        let (mut bench, api, mut web) = DaemonEngineFixture::alice_and_bob();
-        connect_person(&mut bench, 0);
+        let (mut engines, api, mut web) = DaemonEngineFixture::alice_and_bob();
+        connect_person(&mut engines, 0);
         if method == "inbox.list" {
             web.conn = 99;
             let shell = crate::ClientProcessAncestry { shows_agent: true, ..Default::default() };
-            bench.open_client(1, web.conn, crate::SocketTier::Admin, shell);
-            bench.ask(&web, "session.register", json!({"agent": "codex"})).unwrap();
+            engines.open_client(1, web.conn, crate::SocketTier::Admin, shell);
+            engines.ask(&web, "session.register", json!({"agent": "codex"})).unwrap();
         }
-        let id = bench.send(&api, "bob/web", "deploy");
+        let id = engines.send(&api, "bob/web", "deploy");
         let params = match method {
             "inbox.get" => json!({"id": id, "message": true}),
             "inbox.list" => json!({}),
             _ => json!({"conversation": "agent:alice/api"}),
         };
-        assert!(bench.ask(&web, method, params).unwrap().to_string().contains("deploy"));
-        assert_eq!(withdraw(&mut bench, 0, &json!(id)), ["too_late"], "{method}");
+        assert!(engines.ask(&web, method, params).unwrap().to_string().contains("deploy"));
+        assert_eq!(withdraw(&mut engines, 0, &json!(id)), ["too_late"], "{method}");
     }
 }
 
@@ -382,26 +384,26 @@ fn queued_mail_counts_as_undelivered_only_if_it_never_left() {
     for (has_left, state, stage) in
         [(false, "withdrawn", "rejected forbidden"), (true, "waiting", "accepted")]
     {
-        let (mut bench, api, _) = DaemonEngineFixture::alice_and_bob();
-        connect_person(&mut bench, 0);
+        let (mut engines, api, _) = DaemonEngineFixture::alice_and_bob();
+        connect_person(&mut engines, 0);
         if has_left {
-            bench.relay.silent = true;
+            engines.relay.silent = true;
         } else {
-            bench.take_offline(0);
+            engines.take_offline(0);
         }
-        let id = bench.send(&api, "bob/web", "deploy");
-        assert_eq!(withdraw(&mut bench, 0, &json!(id)), [state]);
-        assert_eq!(bench.stage(&api, &id), stage);
+        let id = engines.send(&api, "bob/web", "deploy");
+        assert_eq!(withdraw(&mut engines, 0, &json!(id)), [state]);
+        assert_eq!(engines.stage(&api, &id), stage);
     }
 }
 
 #[test]
 fn a_name_that_could_mean_two_channels_clears_neither() {
-    let mut bench = team();
-    found(&mut bench, BOB, "ops", &["alice"]);
-    found(&mut bench, CAROL, "ops", &["alice"]);
+    let mut engines = team();
+    found(&mut engines, BOB, "ops", &["alice"]);
+    found(&mut engines, CAROL, "ops", &["alice"]);
     assert_eq!(
-        bench.call(ALICE, PERSON, "conv.clear", json!({"conversation": OPS})),
+        engines.call(ALICE, PERSON, "conv.clear", json!({"conversation": OPS})),
         Err("invalid_state".into())
     );
 }
@@ -409,17 +411,18 @@ fn a_name_that_could_mean_two_channels_clears_neither() {
 #[test]
 fn a_withdrawal_names_each_removed_device_that_has_the_message() {
     for removed in [ALICE_PAD, BOB, BOB_PHONE] {
-        let mut bench = team();
-        let message = write(&mut bench, ALICE, "dm:bob", "The password.");
-        crate::tests::consent::remove(&mut bench, removed);
+        let mut engines = team();
+        let message = write(&mut engines, ALICE, "dm:bob", "The password.");
+        crate::tests::consent::remove(&mut engines, removed);
 
-        withdraw(&mut bench, ALICE, &message);
-        let result = bench.call(ALICE, PERSON, "message.withdraw", json!({"id": message})).unwrap();
+        withdraw(&mut engines, ALICE, &message);
+        let result =
+            engines.call(ALICE, PERSON, "message.withdraw", json!({"id": message})).unwrap();
         let devices = result["devices"].as_array().unwrap().iter();
         let failed: Vec<_> = devices
             .filter(|device| device["state"] == "failed")
             .map(|device| &device["device"])
             .collect();
-        assert_eq!(failed, [&json!(bench.machine(removed))]);
+        assert_eq!(failed, [&json!(engines.machine(removed))]);
     }
 }

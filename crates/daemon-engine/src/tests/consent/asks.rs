@@ -11,12 +11,12 @@ use super::{ConsentFixture, THREE};
 
 #[test]
 fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
-    let mut town = ConsentFixture::new();
-    let id = town.writes("may I?");
-    assert_eq!(town.stage(&id), "held");
-    assert!(town.texts().is_empty());
-    assert!(town.bench.daemons[1].events_of("inbox").is_empty());
-    let requests = town.requests(1);
+    let mut fixture = ConsentFixture::new();
+    let id = fixture.writes("may I?");
+    assert_eq!(fixture.stage(&id), "held");
+    assert!(fixture.texts().is_empty());
+    assert!(fixture.engines.daemons[1].events_of("inbox").is_empty());
+    let requests = fixture.requests(1);
     assert_eq!(requests.len(), 1);
     for (name, value) in [
         ("kind", json!("message")),
@@ -30,193 +30,194 @@ fn an_ask_of_the_team_waits_for_the_person_and_no_agent_hears_of_it() {
     ] {
         assert_eq!(requests[0][name], value, "{name}");
     }
-    let notices = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
+    let notices = fixture.engines.call(1, CONN, "notice.list", json!({})).unwrap();
     assert_eq!(notices["counts"]["requests"], 1);
     assert_eq!(notices["notices"][0]["category"], "request");
     assert_eq!(notices["notices"][0]["conversation"], "agent:alice/api");
     assert_eq!(notices["notices"][0]["id"], format!("r_{id}"));
     // The held request survives a restart.
-    town.restart(1);
-    assert_eq!(town.requests(1), requests);
+    fixture.restart(1);
+    assert_eq!(fixture.requests(1), requests);
 }
 
 #[test]
 fn mail_between_own_agents_is_delivered_with_class_self() {
-    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("alice", "desk")]);
-    let id = town.bench.send(&town.alice, "alice/web@desk", "mine");
-    town.bench.advance(1_000);
-    assert_eq!(town.stage(&id), "delivered");
-    assert_eq!(town.class(), "self");
+    let mut fixture = ConsentFixture::of(&[("alice", "laptop"), ("alice", "desk")]);
+    let id = fixture.engines.send(&fixture.alice, "alice/web@desk", "mine");
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.stage(&id), "delivered");
+    assert_eq!(fixture.class(), "self");
 }
 
 #[test]
 fn ask_level_decides_between_delivery_approval_and_refusal() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "open"}));
-    let id = town.writes("one");
-    assert_eq!((town.stage(&id), town.class()), ("delivered".into(), "guarded".into()));
-    town.says("alice", json!({"ask": "no"}));
-    let id = town.writes("two");
-    assert_eq!(town.stage(&id), "rejected refused");
-    town.says("alice", json!({"ask": "request"}));
-    let id = town.writes("three");
-    assert_eq!(town.stage(&id), "held");
-    assert!(town.texts().is_empty());
-    assert_eq!(town.requests(1).len(), 2, "the unread one waits too");
-    town.says("alice", json!({"ask": "open", "chat": "blocked"}));
-    let id = town.writes("four");
-    assert_eq!(town.stage(&id), "rejected refused", "a block refuses asks too");
-    assert!(town.texts().is_empty(), "and those that the agent has not taken yet");
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    let id = fixture.writes("one");
+    assert_eq!((fixture.stage(&id), fixture.class()), ("delivered".into(), "guarded".into()));
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    let id = fixture.writes("two");
+    assert_eq!(fixture.stage(&id), "rejected refused");
+    fixture.set_grant("alice", json!({"ask": "request"}));
+    let id = fixture.writes("three");
+    assert_eq!(fixture.stage(&id), "held");
+    assert!(fixture.texts().is_empty());
+    assert_eq!(fixture.requests(1).len(), 2, "the unread one waits too");
+    fixture.set_grant("alice", json!({"ask": "open", "chat": "blocked"}));
+    let id = fixture.writes("four");
+    assert_eq!(fixture.stage(&id), "rejected refused", "a block refuses asks too");
+    assert!(fixture.texts().is_empty(), "and those that the agent has not taken yet");
 }
 
 #[test]
 fn a_refused_envelope_is_remembered_and_is_not_taken_after_the_person_widens() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "no"}));
-    let env = town.bench.deliver_forged(0, 1, mail("web", "again?"));
-    assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "rejected refused");
-    assert!(town.bench.is_seen(1, &env));
-    town.says("alice", json!({"ask": "open"}));
-    town.bench.deliver(1, &env);
-    assert!(town.texts().is_empty());
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    let env = fixture.engines.deliver_forged(0, 1, mail("web", "again?"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &env).unwrap(), "rejected refused");
+    assert!(fixture.engines.is_seen(1, &env));
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    fixture.engines.deliver(1, &env);
+    assert!(fixture.texts().is_empty());
 }
 
 #[test]
 fn a_held_envelope_that_comes_again_is_held_once() {
-    let mut town = ConsentFixture::new();
-    let env = town.bench.deliver_forged(0, 1, mail("web", "once"));
-    town.bench.deliver(1, &env);
-    assert!(town.bench.acked(1, &env));
-    assert_eq!(town.requests(1).len(), 1);
-    assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "held");
+    let mut fixture = ConsentFixture::new();
+    let env = fixture.engines.deliver_forged(0, 1, mail("web", "once"));
+    fixture.engines.deliver(1, &env);
+    assert!(fixture.engines.acked(1, &env));
+    assert_eq!(fixture.requests(1).len(), 1);
+    assert_eq!(fixture.engines.answer_to(1, 0, &env).unwrap(), "held");
 }
 
 #[test]
 fn another_sender_cannot_reuse_a_pending_requests_id() {
-    let mut town = ConsentFixture::of(&THREE);
-    let env = town.bench.deliver_forged(0, 1, mail("web", "mine"));
-    let mut other = town.bench.forge(2, 1, mail("web", "theirs"));
+    let mut fixture = ConsentFixture::of(&THREE);
+    let env = fixture.engines.deliver_forged(0, 1, mail("web", "mine"));
+    let mut other = fixture.engines.forge(2, 1, mail("web", "theirs"));
     other["id"] = env["id"].clone();
     let payload = json!({"kind": "message", "message": super::super::forge::message("theirs")});
-    let other = town.bench.reseal(2, 1, other, &payload);
-    town.bench.deliver(1, &other);
-    assert_eq!(town.bench.answer_to(1, 2, &other).unwrap(), "rejected invalid_request");
-    assert_eq!(town.requests(1)[0]["person"], "alice");
+    let other = fixture.engines.reseal(2, 1, other, &payload);
+    fixture.engines.deliver(1, &other);
+    assert_eq!(fixture.engines.answer_to(1, 2, &other).unwrap(), "rejected invalid_request");
+    assert_eq!(fixture.requests(1)[0]["person"], "alice");
 }
 
 #[test]
 fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
-    let mut town = ConsentFixture::of(&THREE);
-    town.says("alice", json!({"chat": "muted", "ask": "no"}));
-    let question = town.bench.send(&town.bob, "alice/api", "question");
-    town.bench.advance(1_000);
-    let held = town.bench.call(0, CONN, "request.list", json!({})).unwrap();
+    let mut fixture = ConsentFixture::of(&THREE);
+    fixture.set_grant("alice", json!({"chat": "muted", "ask": "no"}));
+    let question = fixture.engines.send(&fixture.bob, "alice/api", "question");
+    fixture.engines.advance(1_000);
+    let held = fixture.engines.call(0, CONN, "request.list", json!({})).unwrap();
     assert_eq!(held["requests"][0]["id"], json!(question));
     let of = Ulid::parse(&question).unwrap();
     let reply =
-        town.bench.forge(0, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "answer") });
-    town.bench.deliver(1, &reply);
-    assert_eq!(town.texts(), ["answer"], "whatever the grants say");
-    assert_eq!(town.class(), "guarded");
+        fixture.engines.forge(0, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "answer") });
+    fixture.engines.deliver(1, &reply);
+    assert_eq!(fixture.texts(), ["answer"], "whatever the grants say");
+    assert_eq!(fixture.class(), "guarded");
     // The original was not sent to Carol, so her reply counts as a new request.
     let reply =
-        town.bench.forge(2, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "me too") });
-    town.bench.deliver(1, &reply);
-    assert_eq!(town.bench.answer_to(1, 2, &reply).unwrap(), "held");
+        fixture.engines.forge(2, 1, ForgedEnvelope { reply_to: Some(of), ..mail("web", "me too") });
+    fixture.engines.deliver(1, &reply);
+    assert_eq!(fixture.engines.answer_to(1, 2, &reply).unwrap(), "held");
     // A plain message from Alice does not count as a reply either.
-    let plain = town.bench.deliver_forged(0, 1, mail("web", "more"));
-    assert_eq!(town.bench.answer_to(1, 0, &plain).unwrap(), "rejected refused");
+    let plain = fixture.engines.deliver_forged(0, 1, mail("web", "more"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &plain).unwrap(), "rejected refused");
 }
 
 #[test]
 fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "open"}));
-    let (request, task) = town.asks("do this");
-    town.bench.ask(&town.bob, "item.read", json!({"id": request})).unwrap();
-    town.says("alice", json!({"ask": "no"}));
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    let (request, task) = fixture.asks("do this");
+    fixture.engines.ask(&fixture.bob, "item.read", json!({"id": request})).unwrap();
+    fixture.set_grant("alice", json!({"ask": "no"}));
     let params = json!({"to": "bob/web", "taskId": task, "parts": [{"text": "and this"}]});
-    town.bench.ask(&town.alice, "msg.send", params).unwrap();
-    town.bench.advance(1_000);
-    assert_eq!(town.texts(), ["do this", "and this"]);
-    let sent = town.bench.ask(&town.alice, "task.cancel", json!({"taskId": task})).unwrap();
+    fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap();
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.texts(), ["do this", "and this"]);
+    let sent = fixture.engines.ask(&fixture.alice, "task.cancel", json!({"taskId": task})).unwrap();
     assert_eq!(sent["sent"], true);
-    town.bench.advance(1_000);
-    let task = town.bench.ask(&town.bob, "task.get", json!({"taskId": task})).unwrap();
+    fixture.engines.advance(1_000);
+    let task = fixture.engines.ask(&fixture.bob, "task.get", json!({"taskId": task})).unwrap();
     assert_eq!(task["task"]["status"]["state"], "TASK_STATE_CANCELED");
 }
 
 #[test]
 fn a_trusted_persons_ask_is_trusted_until_the_trust_ends() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "open", "trust": true}));
-    town.writes("one");
-    assert_eq!(town.class(), "trusted");
-    town.bench.skip(messaging_core::limits::TRUST_DEFAULT_MS);
-    town.bench.advance(3_000);
-    town.writes("two");
-    assert_eq!(town.class(), "guarded");
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "open", "trust": true}));
+    fixture.writes("one");
+    assert_eq!(fixture.class(), "trusted");
+    fixture.engines.skip(messaging_core::limits::TRUST_DEFAULT_MS);
+    fixture.engines.advance(3_000);
+    fixture.writes("two");
+    assert_eq!(fixture.class(), "guarded");
 }
 
 #[test]
 fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
-    let mut town = ConsentFixture::of(&THREE);
-    let carol = town.bench.session(2, "ops", json!({}));
-    town.bench.advance(3_000);
-    town.says("alice", json!({"ask": "open", "trust": true}));
-    town.try_says(0, "carol", json!({"ask": "open"})).unwrap();
+    let mut fixture = ConsentFixture::of(&THREE);
+    let carol = fixture.engines.session(2, "ops", json!({}));
+    fixture.engines.advance(3_000);
+    fixture.set_grant("alice", json!({"ask": "open", "trust": true}));
+    fixture.try_set_grant(0, "carol", json!({"ask": "open"})).unwrap();
     // Carol asks Alice's agent, who passes it on to Bob's.
     let params = json!({"to": "alice/api", "kind": "task", "parts": [{"text": "for Carol"}]});
-    let first = town.bench.ask(&carol, "msg.send", params).unwrap()["results"][0].clone();
-    town.bench.advance(1_000);
+    let first = fixture.engines.ask(&carol, "msg.send", params).unwrap()["results"][0].clone();
+    fixture.engines.advance(1_000);
     let passed = json!({
         "to": "bob/web", "kind": "task", "parts": [{"text": "passed on"}],
         "onBehalfOf": {"taskId": first["taskId"]}
     });
-    town.bench.ask(&town.alice, "msg.send", passed.clone()).unwrap();
-    town.bench.advance(1_000);
-    assert_eq!((town.texts(), town.class()), (vec!["passed on".into()], "guarded".into()));
-    town.asks("Alice's own");
-    assert_eq!(town.class(), "trusted");
+    fixture.engines.ask(&fixture.alice, "msg.send", passed.clone()).unwrap();
+    fixture.engines.advance(1_000);
+    assert_eq!((fixture.texts(), fixture.class()), (vec!["passed on".into()], "guarded".into()));
+    fixture.asks("Alice's own");
+    assert_eq!(fixture.class(), "trusted");
     // The delegated task stays guarded even as a reply to a message from Bob's agent.
-    town.try_says(0, "bob", json!({"ask": "open"})).unwrap();
-    let note = town.bench.send(&town.bob, "alice/api", "note");
-    town.bench.advance(1_000);
+    fixture.try_set_grant(0, "bob", json!({"ask": "open"})).unwrap();
+    let note = fixture.engines.send(&fixture.bob, "alice/api", "note");
+    fixture.engines.advance(1_000);
     let mut reply = passed;
     reply["replyTo"] = json!(note);
-    town.bench.ask(&town.alice, "msg.send", reply).unwrap();
-    town.bench.advance(1_000);
-    assert_eq!(town.class(), "guarded");
+    fixture.engines.ask(&fixture.alice, "msg.send", reply).unwrap();
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.class(), "guarded");
 }
 
 #[test]
 fn request_is_held_only_for_a_session_that_accepts_it() {
-    let mut town = ConsentFixture::new();
+    let mut fixture = ConsentFixture::new();
     // Presences are two seconds apart, so Alice's device cannot know the second session yet, and
     // sends it the request.
-    town.bench.session(1, "first", json!({}));
-    town.bench.session(1, "tty", json!({"agent": "cli"}));
-    let nobody = town.bench.deliver_forged(0, 1, mail("nobody", "x"));
-    assert_eq!(town.bench.answer_to(1, 0, &nobody).unwrap(), "rejected unknown_session");
+    fixture.engines.session(1, "first", json!({}));
+    fixture.engines.session(1, "tty", json!({"agent": "cli"}));
+    let nobody = fixture.engines.deliver_forged(0, 1, mail("nobody", "x"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &nobody).unwrap(), "rejected unknown_session");
     let params = json!({"to": "bob/tty@desk", "kind": "task", "parts": [{"text": "type this"}]});
-    let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap()["results"][0].clone();
-    town.bench.advance(1_000);
-    assert_eq!(town.stage(sent["envelopeId"].as_str().unwrap()), "rejected refused");
-    assert!(town.requests(1).is_empty());
+    let sent =
+        fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap()["results"][0].clone();
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.stage(sent["envelopeId"].as_str().unwrap()), "rejected refused");
+    assert!(fixture.requests(1).is_empty());
     // A refused sender learns nothing about the sessions here.
-    town.says("alice", json!({"ask": "no"}));
-    let nobody = town.bench.deliver_forged(0, 1, mail("nobody", "x"));
-    assert_eq!(town.bench.answer_to(1, 0, &nobody).unwrap(), "rejected refused");
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    let nobody = fixture.engines.deliver_forged(0, 1, mail("nobody", "x"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &nobody).unwrap(), "rejected refused");
 }
 
 #[test]
 fn task_awaiting_approval_is_not_created_and_its_request_shows_the_chain() {
-    let mut town = ConsentFixture::new();
-    let (id, task) = town.asks("build it");
-    assert_eq!(town.stage(&id), "held");
+    let mut fixture = ConsentFixture::new();
+    let (id, task) = fixture.asks("build it");
+    assert_eq!(fixture.stage(&id), "held");
     let get = json!({"taskId": task});
-    assert_eq!(town.bench.ask(&town.bob, "task.get", get).unwrap_err(), "not_found");
-    let requests = town.requests(1);
+    assert_eq!(fixture.engines.ask(&fixture.bob, "task.get", get).unwrap_err(), "not_found");
+    let requests = fixture.requests(1);
     assert_eq!(requests[0]["kind"], "task");
     assert_eq!(requests[0]["chain"]["depth"], 1);
     assert_eq!(requests[0]["chain"]["addresses"], json!(["alice/api@laptop", "bob/web@desk"]));
@@ -224,26 +225,26 @@ fn task_awaiting_approval_is_not_created_and_its_request_shows_the_chain() {
 
 #[test]
 fn twenty_asks_of_one_person_are_held_and_the_next_is_told_to_wait() {
-    let mut town = ConsentFixture::of(&THREE);
+    let mut fixture = ConsentFixture::of(&THREE);
     for count in 0..21 {
-        let env = town.bench.deliver_forged(0, 1, mail("web", "ask"));
-        town.bench.advance(1_000);
+        let env = fixture.engines.deliver_forged(0, 1, mail("web", "ask"));
+        fixture.engines.advance(1_000);
         let expected = if count < 20 { "held" } else { "rejected rate_limited" };
-        assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), expected, "{count}");
+        assert_eq!(fixture.engines.answer_to(1, 0, &env).unwrap(), expected, "{count}");
     }
-    let env = town.bench.deliver_forged(2, 1, mail("web", "Carol's"));
-    town.bench.advance(1_000);
-    assert_eq!(town.bench.answer_to(1, 2, &env).unwrap(), "held");
+    let env = fixture.engines.deliver_forged(2, 1, mail("web", "Carol's"));
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.engines.answer_to(1, 2, &env).unwrap(), "held");
 }
 
 #[test]
 fn two_hundred_asks_are_held_in_all() {
     use crate::store::held::{self, HeldRequestRow};
     use crate::store::inbox::ItemKind;
-    let mut town = ConsentFixture::new();
-    let store = town.bench.kill(1);
-    let device = town.bench.machine(0);
-    let now = town.bench.now.wall;
+    let mut fixture = ConsentFixture::new();
+    let store = fixture.engines.kill(1);
+    let device = fixture.engines.machine(0);
+    let now = fixture.engines.now.wall;
 
     let store = super::super::fixture::write(store, move |tx| {
         for number in 0..199u8 {
@@ -263,20 +264,20 @@ fn two_hundred_asks_are_held_in_all() {
         }
         Ok(())
     });
-    town.bench.start(1, store);
-    town.bench.advance(3_000);
+    fixture.engines.start(1, store);
+    fixture.engines.advance(3_000);
 
     for expected in ["held", "rejected rate_limited"] {
-        let env = town.bench.deliver_forged(0, 1, mail("web", "ask"));
-        assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), expected);
+        let env = fixture.engines.deliver_forged(0, 1, mail("web", "ask"));
+        assert_eq!(fixture.engines.answer_to(1, 0, &env).unwrap(), expected);
     }
 }
 
 #[test]
 fn channel_grant_applies_to_the_channels_locally_known_members() {
-    let mut town = ConsentFixture::of(&THREE);
+    let mut fixture = ConsentFixture::of(&THREE);
     let id = "01HF7YAT00AAAAAAAAAAAAAAAA";
-    let store = town.bench.kill(1);
+    let store = fixture.engines.kill(1);
     let store = super::super::fixture::write(store, move |tx| {
         tx.execute(
             "INSERT INTO channels (id, name, local_name, creator, persons, created_at)
@@ -285,44 +286,46 @@ fn channel_grant_applies_to_the_channels_locally_known_members() {
         )
         .map(drop)
     });
-    town.bench.start(1, store);
-    town.bench.advance(3_000);
-    town.bench.admin(1);
-    town.bob = town.bench.resume(&town.bob);
+    fixture.engines.start(1, store);
+    fixture.engines.advance(3_000);
+    fixture.engines.admin(1);
+    fixture.bob = fixture.engines.resume(&fixture.bob);
 
-    let set = |town: &mut ConsentFixture, params| town.bench.call(1, CONN, "grant.set", params);
+    let set =
+        |fixture: &mut ConsentFixture, params| fixture.engines.call(1, CONN, "grant.set", params);
     let set_open = json!({"subject": {"channel": "eng-2"}, "ask": "open"});
-    let grant = set(&mut town, set_open).unwrap()["grant"].clone();
+    let grant = set(&mut fixture, set_open).unwrap()["grant"].clone();
     assert_eq!(grant["subject"], json!({"channel": id, "name": "eng-2"}));
 
     let unknown = json!({"subject": {"channel": "eng"}, "ask": "open"});
-    assert_eq!(set(&mut town, unknown).unwrap_err(), "not_found");
+    assert_eq!(set(&mut fixture, unknown).unwrap_err(), "not_found");
     let chat = json!({"subject": {"channel": "eng-2"}, "chat": "open"});
-    assert_eq!(set(&mut town, chat).unwrap_err(), "invalid_request");
+    assert_eq!(set(&mut fixture, chat).unwrap_err(), "invalid_request");
 
-    let of_alice = town.bench.deliver_forged(0, 1, mail("web", "member"));
-    let of_carol = town.bench.deliver_forged(2, 1, mail("web", "stranger"));
-    assert_eq!(town.bench.answer_to(1, 0, &of_alice).unwrap(), "delivered");
-    assert_eq!(town.bench.answer_to(1, 2, &of_carol).unwrap(), "held");
+    let of_alice = fixture.engines.deliver_forged(0, 1, mail("web", "member"));
+    let of_carol = fixture.engines.deliver_forged(2, 1, mail("web", "stranger"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &of_alice).unwrap(), "delivered");
+    assert_eq!(fixture.engines.answer_to(1, 2, &of_carol).unwrap(), "held");
 
     // The grant for the person takes precedence.
-    town.says("alice", json!({"ask": "no"}));
-    let env = town.bench.deliver_forged(0, 1, mail("web", "again"));
-    assert_eq!(town.bench.answer_to(1, 0, &env).unwrap(), "rejected refused");
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    let env = fixture.engines.deliver_forged(0, 1, mail("web", "again"));
+    assert_eq!(fixture.engines.answer_to(1, 0, &env).unwrap(), "rejected refused");
 }
 
 #[test]
 fn a_refused_line_is_filed_nowhere_and_its_sender_hears_the_code() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"chat": "blocked"}));
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"chat": "blocked"}));
     let line = json!({"conversation": "dm:bob", "text": "hello?"});
-    town.bench.call(0, CONN, "person.send", line.clone()).unwrap();
-    town.bench.advance(3_000);
-    assert_eq!(town.bench.count(1, "SELECT count(*) FROM lines"), 0);
-    let read = town.bench.call(0, CONN, "conv.read", json!({"conversation": "dm:bob"})).unwrap();
+    fixture.engines.call(0, CONN, "person.send", line.clone()).unwrap();
+    fixture.engines.advance(3_000);
+    assert_eq!(fixture.engines.count(1, "SELECT count(*) FROM lines"), 0);
+    let read =
+        fixture.engines.call(0, CONN, "conv.read", json!({"conversation": "dm:bob"})).unwrap();
     assert_eq!(read["lines"][0]["state"], "refused");
-    town.says("alice", json!({"chat": "muted"}));
-    town.bench.call(0, CONN, "person.send", line).unwrap();
-    town.bench.advance(3_000);
-    assert_eq!(town.bench.count(1, "SELECT count(*) FROM lines"), 1);
+    fixture.set_grant("alice", json!({"chat": "muted"}));
+    fixture.engines.call(0, CONN, "person.send", line).unwrap();
+    fixture.engines.advance(3_000);
+    assert_eq!(fixture.engines.count(1, "SELECT count(*) FROM lines"), 1);
 }

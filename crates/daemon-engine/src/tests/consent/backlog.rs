@@ -13,48 +13,51 @@ const BOB: usize = 1;
 fn mail_that_is_withdrawn_behind_a_backlog_never_reaches_the_agent() {
     // The time offline decides whether the saved budget covers the chats.
     for (chats, has_saved_budget) in [(0, false), (70, false), (130, false), (130, true)] {
-        let mut town = ConsentFixture::new();
-        town.says("alice", json!({"ask": "open"}));
-        connect_person(&mut town.bench, 0);
-        let store = town.bench.kill(BOB);
+        let mut fixture = ConsentFixture::new();
+        fixture.set_grant("alice", json!({"ask": "open"}));
+        connect_person(&mut fixture.engines, 0);
+        let store = fixture.engines.kill(BOB);
 
-        let withdrawn = [town.writes("Deploy."), town.asks("Deploy.").0];
-        town.writes("Wait.");
+        let withdrawn = [fixture.writes("Deploy."), fixture.asks("Deploy.").0];
+        fixture.writes("Wait.");
         for number in 0..chats {
             // A restart ends the sender's own pacing.
             if number % 40 == 39 {
-                town.restart(0);
-                connect_person(&mut town.bench, 0);
+                fixture.restart(0);
+                connect_person(&mut fixture.engines, 0);
             }
-            town.bench
+            fixture
+                .engines
                 .call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "Hello?"}))
                 .unwrap();
         }
         for id in withdrawn {
-            town.bench.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+            fixture.engines.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
         }
-        town.bench.advance(if has_saved_budget { 600_000 } else { 1_000 });
+        fixture.engines.advance(if has_saved_budget { 600_000 } else { 1_000 });
 
-        town.bench.start(BOB, store);
-        town.bob = town.bench.resume(&town.bob);
-        town.bench.admin(BOB);
+        fixture.engines.start(BOB, store);
+        fixture.bob = fixture.engines.resume(&fixture.bob);
+        fixture.engines.admin(BOB);
         let mut seconds_with_notice = 0;
         for _ in 0..150 {
-            town.bench.advance(1_000);
-            let unread =
-                town.bench.ask(&town.bob, "inbox.list", json!({"unreadOnly": true})).unwrap();
+            fixture.engines.advance(1_000);
+            let unread = fixture
+                .engines
+                .ask(&fixture.bob, "inbox.list", json!({"unreadOnly": true}))
+                .unwrap();
             let mut items = unread["items"].as_array().unwrap().iter();
             assert!(
                 items.all(|item| item["preview"] != "Deploy." || item["taskEnded"].is_string()),
                 "{chats}: {unread}"
             );
-            let attention = town.bench.call(BOB, CONN, "agents.attention", json!({})).unwrap();
+            let attention = fixture.engines.call(BOB, CONN, "agents.attention", json!({})).unwrap();
             seconds_with_notice += u32::from(!attention["backlogs"][0].is_null());
         }
 
-        assert!(town.texts().contains(&"Wait.".to_owned()));
+        assert!(fixture.texts().contains(&"Wait.".to_owned()));
         assert_eq!(
-            town.bench.count(BOB, "SELECT count(*) FROM lines WHERE text = 'Hello?'"),
+            fixture.engines.count(BOB, "SELECT count(*) FROM lines WHERE text = 'Hello?'"),
             chats
         );
         assert_eq!(seconds_with_notice > 3, chats > 0 && !has_saved_budget, "{chats}");
@@ -64,22 +67,22 @@ fn mail_that_is_withdrawn_behind_a_backlog_never_reaches_the_agent() {
 #[test]
 fn a_withdrawal_or_a_cancel_overtakes_the_mail_behind_a_full_queue() {
     for is_task in [false, true] {
-        let mut town = ConsentFixture::new();
-        town.says("alice", json!({"ask": "open"}));
-        let id = if is_task { town.asks("Deploy.").0 } else { town.writes("Deploy.") };
-        town.bench.take_offline(0);
-        town.writes("Later.");
-        let store = town.bench.kill(0);
+        let mut fixture = ConsentFixture::new();
+        fixture.set_grant("alice", json!({"ask": "open"}));
+        let id = if is_task { fixture.asks("Deploy.").0 } else { fixture.writes("Deploy.") };
+        fixture.engines.take_offline(0);
+        fixture.writes("Later.");
+        let store = fixture.engines.kill(0);
         store.write(|tx| tx.execute("UPDATE outbox SET code = 'rate_limited'", ())).unwrap();
-        town.bench.start(0, store);
-        connect_person(&mut town.bench, 0);
+        fixture.engines.start(0, store);
+        connect_person(&mut fixture.engines, 0);
 
-        town.bench.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
-        assert_eq!(town.bench.count(0, "SELECT code IS NULL FROM outbox ORDER BY seq"), 1);
+        fixture.engines.call(0, PERSON, "message.withdraw", json!({"id": id})).unwrap();
+        assert_eq!(fixture.engines.count(0, "SELECT code IS NULL FROM outbox ORDER BY seq"), 1);
 
-        town.bench.relay.up = true;
-        town.bench.advance(60_000);
-        assert!(town.texts().contains(&"Later.".to_owned()));
-        assert_eq!(town.bench.count(0, "SELECT count(*) FROM outbox"), 0);
+        fixture.engines.relay.up = true;
+        fixture.engines.advance(60_000);
+        assert!(fixture.texts().contains(&"Later.".to_owned()));
+        assert_eq!(fixture.engines.count(0, "SELECT count(*) FROM outbox"), 0);
     }
 }

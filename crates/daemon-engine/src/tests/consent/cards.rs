@@ -19,11 +19,11 @@ const FOUR: [(&str, &str); 4] =
 const DAY_MS: u64 = 86_400_000;
 
 /// Returns a device's view of what a person accepts.
-fn reach(town: &mut ConsentFixture, at: usize, person: &str) -> Value {
-    let contacts = town.bench.call(at, CONN, "contacts.list", json!({})).unwrap();
+fn reach(fixture: &mut ConsentFixture, at: usize, person: &str) -> Value {
+    let contacts = fixture.engines.call(at, CONN, "contacts.list", json!({})).unwrap();
     let found = contacts["reach"].as_array().unwrap().iter();
     let found = found.clone().find(|reach| reach["person"] == person).cloned().unwrap();
-    let detail = town.bench.call(at, CONN, "people.get", json!({"person": person})).unwrap();
+    let detail = fixture.engines.call(at, CONN, "people.get", json!({"person": person})).unwrap();
     assert_eq!(detail["reach"], found, "the same wherever it is shown");
     found
 }
@@ -33,21 +33,21 @@ fn default() -> Value {
 }
 
 /// Returns the card messages that one device sent to another: `card` or `get`.
-fn about_cards(bench: &DaemonEngineFixture, from: usize, to: usize) -> Vec<String> {
-    let sent = bench.relay.sent_by(from).into_iter();
+fn about_cards(engines: &DaemonEngineFixture, from: usize, to: usize) -> Vec<String> {
+    let sent = engines.relay.sent_by(from).into_iter();
     let there = sent
-        .filter(|env| env["type"] == "message" && relay::device(env, "to") == bench.machine(to));
-    let opened = there.map(|env| bench.opened(to, &env));
+        .filter(|env| env["type"] == "message" && relay::device(env, "to") == engines.machine(to));
+    let opened = there.map(|env| engines.opened(to, &env));
     let cards = opened.filter(|payload| payload["conv"]["kind"] == "card");
     cards.map(|payload| payload["conv"]["what"].as_str().unwrap().to_owned()).collect()
 }
 
 /// Builds a card from Bob for Alice, signed by a device.
-fn card(bench: &DaemonEngineFixture, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
+fn card(engines: &DaemonEngineFixture, by: usize, from: &str, seq: u64, ask: AskLevel) -> Value {
     let from = PersonId::parse(from).unwrap();
     let to = PersonId::parse("alice").unwrap();
     let draft = CardDraft {
-        realm: *bench.relay.roster.team_id().unwrap(),
+        realm: *engines.relay.roster.team_id().unwrap(),
         from: &from,
         to: &to,
         seq: CardSeq(seq),
@@ -55,7 +55,7 @@ fn card(bench: &DaemonEngineFixture, by: usize, from: &str, seq: u64, ask: AskLe
         grant_id: None,
         can: CardCan { chat: true, agent_mail: true, ask, trusted_until: None },
     };
-    draft.sign(&bench.daemons[by].keys.identity.signing).unwrap().raw().clone()
+    draft.sign(&engines.daemons[by].keys.identity.signing).unwrap().raw().clone()
 }
 
 fn payload(what: &str, data: Value) -> Value {
@@ -66,249 +66,254 @@ fn payload(what: &str, data: Value) -> Value {
 }
 
 /// Delivers a card to Alice's laptop, from a device of Bob's.
-fn hand_over(town: &mut ConsentFixture, from: usize, card: Value) {
-    let env = town.bench.forge(
+fn hand_over(fixture: &mut ConsentFixture, from: usize, card: Value) {
+    let env = fixture.engines.forge(
         from,
         0,
         personal(SealedType::Message, payload("card", json!({"card": card}))),
     );
-    town.bench.deliver(0, &env);
-    assert!(town.bench.acked(0, &env));
-    assert_eq!(town.bench.answer_to(0, from, &env), None, "a card is answered with nothing");
+    fixture.engines.deliver(0, &env);
+    assert!(fixture.engines.acked(0, &env));
+    assert_eq!(fixture.engines.answer_to(0, from, &env), None, "a card is answered with nothing");
 }
 
 /// Asks Bob's desk for a card as Alice's laptop.
-fn want(town: &mut ConsentFixture) {
+fn want(fixture: &mut ConsentFixture) {
     let get = payload("get", json!({"get": true}));
-    let env = town.bench.deliver_forged(0, 1, personal(SealedType::Message, get));
-    assert!(town.bench.acked(1, &env));
-    assert_eq!(town.bench.answer_to(1, 0, &env), None, "nor is the wish for one");
-    town.bench.advance(1_000);
+    let env = fixture.engines.deliver_forged(0, 1, personal(SealedType::Message, get));
+    assert!(fixture.engines.acked(1, &env));
+    assert_eq!(fixture.engines.answer_to(1, 0, &env), None, "nor is the wish for one");
+    fixture.engines.advance(1_000);
 }
 
 #[test]
 fn grant_subject_receives_a_card_on_each_device() {
-    let mut town = ConsentFixture::of(&FOUR);
-    assert_eq!(reach(&mut town, 0, "bob")["can"], default());
-    assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
+    let mut fixture = ConsentFixture::of(&FOUR);
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"], default());
+    assert_eq!(reach(&mut fixture, 0, "bob")["source"], "default");
 
-    let before = town.bench.now.wall;
-    town.says("alice", json!({"chat": "muted", "agentMail": "blocked", "ask": "open"}));
+    let before = fixture.engines.now.wall;
+    fixture.set_grant("alice", json!({"chat": "muted", "agentMail": "blocked", "ask": "open"}));
     for at in [0, 2] {
-        let told = reach(&mut town, at, "bob");
+        let told = reach(&mut fixture, at, "bob");
         assert_eq!(told["can"], json!({"chat": true, "agentMail": false, "ask": "open"}), "{at}");
         assert_eq!((&told["source"], &told["at"]), (&json!("card"), &json!(before)));
     }
-    assert!(town.bench.receipts(0, 1).is_empty(), "a card is answered with nothing");
-    assert_eq!(about_cards(&town.bench, 1, 3), Vec::<String>::new(), "one's own have none");
-    assert_eq!(reach(&mut town, 3, "alice")["source"], "default");
+    assert!(fixture.engines.receipts(0, 1).is_empty(), "a card is answered with nothing");
+    assert_eq!(about_cards(&fixture.engines, 1, 3), Vec::<String>::new(), "one's own have none");
+    assert_eq!(reach(&mut fixture, 3, "alice")["source"], "default");
 
     // Clearing a grant sends a card too, and so does a grant made by answering a request.
-    town.says("alice", json!({}));
-    assert_eq!(reach(&mut town, 0, "bob")["can"], default());
+    fixture.set_grant("alice", json!({}));
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"], default());
 
-    let id = town.bench.send(&town.alice, "bob/web@desk", "may I?");
-    town.bench.advance(1_000);
-    town.answer(&id, "always").unwrap();
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open");
+    let id = fixture.engines.send(&fixture.alice, "bob/web@desk", "may I?");
+    fixture.engines.advance(1_000);
+    fixture.answer(&id, "always").unwrap();
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["ask"], "open");
 
     // Trust is shown until it expires.
-    let until = town.bench.now.wall.plus(DAY_MS);
-    town.says("alice", json!({"ask": "open", "trustedUntil": until}));
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["trustedUntil"], json!(until));
-    town.bench.doze(DAY_MS);
-    let can = reach(&mut town, 0, "bob")["can"].clone();
+    let until = fixture.engines.now.wall.plus(DAY_MS);
+    fixture.set_grant("alice", json!({"ask": "open", "trustedUntil": until}));
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["trustedUntil"], json!(until));
+    fixture.engines.doze(DAY_MS);
+    let can = reach(&mut fixture, 0, "bob")["can"].clone();
     assert_eq!((&can["ask"], can.get("trustedUntil")), (&json!("open"), None));
 
     // Grants for a channel or for oneself send no card.
-    let told = about_cards(&town.bench, 1, 0).len();
-    town.bench
+    let told = about_cards(&fixture.engines, 1, 0).len();
+    fixture
+        .engines
         .call(1, CONN, "channel.create", json!({"name": "ops", "persons": ["alice"]}))
         .unwrap();
     let set = json!({"subject": {"channel": "ops"}, "ask": "no"});
-    town.bench.call(1, CONN, "grant.set", set).unwrap();
-    town.says("bob", json!({"discoverable": true}));
-    assert_eq!(about_cards(&town.bench, 1, 0).len(), told);
+    fixture.engines.call(1, CONN, "grant.set", set).unwrap();
+    fixture.set_grant("bob", json!({"discoverable": true}));
+    assert_eq!(about_cards(&fixture.engines, 1, 0).len(), told);
 }
 
 #[test]
 fn a_block_is_not_announced_and_shows_at_the_next_refusal() {
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "open"}));
-    town.says("alice", json!({"chat": "blocked"}));
-    assert_eq!(about_cards(&town.bench, 1, 0), ["card"]);
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open", "the last card stays");
-    let id = town.writes("hello?");
-    assert_eq!(town.stage(&id), "rejected refused");
-    assert_eq!(reach(&mut town, 0, "bob")["source"], "default", "until a refusal is met");
-    assert_eq!(about_cards(&town.bench, 0, 1), ["get"], "a fresh one is asked for");
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    fixture.set_grant("alice", json!({"chat": "blocked"}));
+    assert_eq!(about_cards(&fixture.engines, 1, 0), ["card"]);
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["ask"], "open", "the last card stays");
+    let id = fixture.writes("hello?");
+    assert_eq!(fixture.stage(&id), "rejected refused");
+    assert_eq!(reach(&mut fixture, 0, "bob")["source"], "default", "until a refusal is met");
+    assert_eq!(about_cards(&fixture.engines, 0, 1), ["get"], "a fresh one is asked for");
     assert_eq!(
-        about_cards(&town.bench, 1, 0),
+        about_cards(&fixture.engines, 1, 0),
         ["card"],
         "and a block is not announced then either"
     );
-    let id = town.writes("hello??");
-    assert_eq!(town.stage(&id), "rejected refused");
-    assert_eq!(about_cards(&town.bench, 0, 1), ["get"], "once a day");
-    town.says("alice", json!({"chat": "open"}));
-    assert_eq!(about_cards(&town.bench, 1, 0), ["card", "card"]);
-    assert_eq!(reach(&mut town, 0, "bob")["source"], "card");
+    let id = fixture.writes("hello??");
+    assert_eq!(fixture.stage(&id), "rejected refused");
+    assert_eq!(about_cards(&fixture.engines, 0, 1), ["get"], "once a day");
+    fixture.set_grant("alice", json!({"chat": "open"}));
+    assert_eq!(about_cards(&fixture.engines, 1, 0), ["card", "card"]);
+    assert_eq!(reach(&mut fixture, 0, "bob")["source"], "card");
 }
 
 #[test]
 fn refusal_or_decline_drops_the_cached_card() {
     for (levels, code) in [(json!({"ask": "no"}), "refused"), (json!({}), "declined")] {
-        let mut town = ConsentFixture::new();
-        town.says("alice", levels);
-        assert_eq!(reach(&mut town, 0, "bob")["source"], "card");
-        let id = town.writes("may I?");
+        let mut fixture = ConsentFixture::new();
+        fixture.set_grant("alice", levels);
+        assert_eq!(reach(&mut fixture, 0, "bob")["source"], "card");
+        let id = fixture.writes("may I?");
         if code == "declined" {
-            town.answer(&id, "decline").unwrap();
+            fixture.answer(&id, "decline").unwrap();
         }
-        assert_eq!(town.stage(&id), format!("rejected {code}"));
-        assert_eq!(about_cards(&town.bench, 0, 1), ["get"], "{code}");
+        assert_eq!(fixture.stage(&id), format!("rejected {code}"));
+        assert_eq!(about_cards(&fixture.engines, 0, 1), ["get"], "{code}");
         // Bob has a grant for Alice, so she gets a new card with the current levels.
-        assert_eq!(about_cards(&town.bench, 1, 0), ["card", "card"], "{code}");
-        assert_eq!(reach(&mut town, 0, "bob")["source"], "card", "{code}");
+        assert_eq!(about_cards(&fixture.engines, 1, 0), ["card", "card"], "{code}");
+        assert_eq!(reach(&mut fixture, 0, "bob")["source"], "card", "{code}");
     }
     // A refused chat message triggers a card request like any other refusal. Other errors do not.
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"chat": "blocked"}));
-    town.bench
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"chat": "blocked"}));
+    fixture
+        .engines
         .call(0, CONN, "person.send", json!({"conversation": "dm:bob", "text": "hello?"}))
         .unwrap();
-    town.bench.advance(1_000);
-    assert_eq!(about_cards(&town.bench, 0, 1), ["get"]);
-    let mut town = ConsentFixture::new();
-    town.says("alice", json!({"ask": "open"}));
-    let id = town.bench.send(&town.alice, "bob/nobody@desk", "anybody?");
-    town.bench.advance(1_000);
-    assert_eq!(town.stage(&id), "rejected unknown_session");
-    assert!(about_cards(&town.bench, 0, 1).is_empty());
+    fixture.engines.advance(1_000);
+    assert_eq!(about_cards(&fixture.engines, 0, 1), ["get"]);
+    let mut fixture = ConsentFixture::new();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    let id = fixture.engines.send(&fixture.alice, "bob/nobody@desk", "anybody?");
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.stage(&id), "rejected unknown_session");
+    assert!(about_cards(&fixture.engines, 0, 1).is_empty());
 }
 
 #[test]
 fn a_card_is_asked_for_once_a_day() {
-    let mut town = ConsentFixture::new();
-    let get = |town: &mut ConsentFixture, person: &str| {
-        let asked = town.bench.call(0, CONN, "card.get", json!({"person": person}));
-        town.bench.advance(1_000);
+    let mut fixture = ConsentFixture::new();
+    let get = |fixture: &mut ConsentFixture, person: &str| {
+        let asked = fixture.engines.call(0, CONN, "card.get", json!({"person": person}));
+        fixture.engines.advance(1_000);
         asked.map(|asked| asked["sent"].clone())
     };
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(false));
-    assert_eq!(about_cards(&town.bench, 0, 1), ["get"]);
-    assert!(about_cards(&town.bench, 1, 0).is_empty(), "the defaults she knows herself");
-    town.restart(0);
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(false), "a restart is no new day");
-    town.bench.doze(DAY_MS);
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
-    assert_eq!(get(&mut town, "nobody").unwrap_err(), "not_found");
-    assert_eq!(get(&mut town, "alice").unwrap_err(), "invalid_request");
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(true));
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(false));
+    assert_eq!(about_cards(&fixture.engines, 0, 1), ["get"]);
+    assert!(about_cards(&fixture.engines, 1, 0).is_empty(), "the defaults she knows herself");
+    fixture.restart(0);
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(false), "a restart is no new day");
+    fixture.engines.doze(DAY_MS);
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(true));
+    assert_eq!(get(&mut fixture, "nobody").unwrap_err(), "not_found");
+    assert_eq!(get(&mut fixture, "alice").unwrap_err(), "invalid_request");
     // A request time recorded while the clock was ahead does not block a new request.
-    town.bench.doze(DAY_MS);
-    town.bench.now.wall = town.bench.now.wall.plus(300 * DAY_MS);
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
-    town.bench.now.wall = town.bench.now.wall.minus(300 * DAY_MS);
-    assert_eq!(get(&mut town, "bob").unwrap(), json!(true));
+    fixture.engines.doze(DAY_MS);
+    fixture.engines.now.wall = fixture.engines.now.wall.plus(300 * DAY_MS);
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(true));
+    fixture.engines.now.wall = fixture.engines.now.wall.minus(300 * DAY_MS);
+    assert_eq!(get(&mut fixture, "bob").unwrap(), json!(true));
 }
 
 #[test]
 fn card_request_is_answered_once_a_day_and_only_for_a_grant_subject() {
-    let mut town = ConsentFixture::new();
-    want(&mut town);
-    assert!(about_cards(&town.bench, 1, 0).is_empty());
-    town.says("alice", json!({"ask": "no"}));
-    assert_eq!(about_cards(&town.bench, 1, 0).len(), 1);
-    want(&mut town);
-    assert_eq!(about_cards(&town.bench, 1, 0).len(), 2);
-    want(&mut town);
-    town.restart(1);
-    want(&mut town);
-    assert_eq!(about_cards(&town.bench, 1, 0).len(), 2, "once a day");
-    town.bench.doze(DAY_MS);
-    want(&mut town);
-    assert_eq!(about_cards(&town.bench, 1, 0).len(), 3);
+    let mut fixture = ConsentFixture::new();
+    want(&mut fixture);
+    assert!(about_cards(&fixture.engines, 1, 0).is_empty());
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    assert_eq!(about_cards(&fixture.engines, 1, 0).len(), 1);
+    want(&mut fixture);
+    assert_eq!(about_cards(&fixture.engines, 1, 0).len(), 2);
+    want(&mut fixture);
+    fixture.restart(1);
+    want(&mut fixture);
+    assert_eq!(about_cards(&fixture.engines, 1, 0).len(), 2, "once a day");
+    fixture.engines.doze(DAY_MS);
+    want(&mut fixture);
+    assert_eq!(about_cards(&fixture.engines, 1, 0).len(), 3);
 }
 
 #[test]
 fn the_card_with_the_highest_number_of_a_current_device_is_kept() {
-    let mut town = ConsentFixture::of(&FOUR);
+    let mut fixture = ConsentFixture::of(&FOUR);
     const PHONE: usize = 3;
-    let ask = |town: &mut ConsentFixture| reach(town, 0, "bob")["can"]["ask"].clone();
+    let ask = |fixture: &mut ConsentFixture| reach(fixture, 0, "bob")["can"]["ask"].clone();
 
-    let newer = card(&town.bench, 1, "bob", 5, AskLevel::No);
-    hand_over(&mut town, 1, newer);
-    assert_eq!(ask(&mut town), "no");
+    let newer = card(&fixture.engines, 1, "bob", 5, AskLevel::No);
+    hand_over(&mut fixture, 1, newer);
+    assert_eq!(ask(&mut fixture), "no");
 
     for seq in [4, 5] {
-        let older = card(&town.bench, PHONE, "bob", seq, AskLevel::Open);
-        hand_over(&mut town, PHONE, older);
-        assert_eq!(ask(&mut town), "no", "{seq}");
+        let older = card(&fixture.engines, PHONE, "bob", seq, AskLevel::Open);
+        hand_over(&mut fixture, PHONE, older);
+        assert_eq!(ask(&mut fixture), "no", "{seq}");
     }
 
     // A card signed by another of Bob's devices is valid.
-    let highest = card(&town.bench, PHONE, "bob", u64::from(u32::MAX), AskLevel::Open);
-    hand_over(&mut town, 1, highest);
-    assert_eq!(ask(&mut town), "open");
+    let highest = card(&fixture.engines, PHONE, "bob", u64::from(u32::MAX), AskLevel::Open);
+    hand_over(&mut fixture, 1, highest);
+    assert_eq!(ask(&mut fixture), "open");
 
     // A card that is forged, meant for another person, or signed by another person's device is not
     // stored.
-    let mut forged = card(&town.bench, 1, "bob", u64::from(u32::MAX) + 1, AskLevel::Request);
+    let mut forged = card(&fixture.engines, 1, "bob", u64::from(u32::MAX) + 1, AskLevel::Request);
     forged["can"]["ask"] = json!("no");
-    let mut others = card(&town.bench, 1, "bob", u64::from(u32::MAX) + 2, AskLevel::No);
+    let mut others = card(&fixture.engines, 1, "bob", u64::from(u32::MAX) + 2, AskLevel::No);
     others["to"] = json!("carol");
-    let mine = card(&town.bench, 2, "bob", u64::from(u32::MAX) + 3, AskLevel::No);
+    let mine = card(&fixture.engines, 2, "bob", u64::from(u32::MAX) + 3, AskLevel::No);
     for card in [forged, others, mine] {
-        hand_over(&mut town, 1, card);
-        assert_eq!(ask(&mut town), "open");
+        hand_over(&mut fixture, 1, card);
+        assert_eq!(ask(&mut fixture), "open");
     }
-    let skipped = town.bench.daemons[0].log.iter().filter(|event| event.name() == "card.skipped");
+    let skipped =
+        fixture.engines.daemons[0].log.iter().filter(|event| event.name() == "card.skipped");
     assert_eq!(skipped.count(), 3);
 
     // After the phone's removal, its card counts as absent despite its sequence number, and the
     // next card is stored.
-    town.bench.cut(1);
-    town.bench.relay.up = false;
-    remove(&mut town.bench, PHONE);
-    assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
+    fixture.engines.cut(1);
+    fixture.engines.relay.up = false;
+    remove(&mut fixture.engines, PHONE);
+    assert_eq!(reach(&mut fixture, 0, "bob")["source"], "default");
 
-    let next = card(&town.bench, 1, "bob", 6, AskLevel::No);
-    hand_over(&mut town, 1, next);
-    assert_eq!(ask(&mut town), "no");
+    let next = card(&fixture.engines, 1, "bob", 6, AskLevel::No);
+    hand_over(&mut fixture, 1, next);
+    assert_eq!(ask(&mut fixture), "no");
 }
 
 #[test]
 fn card_from_a_blocked_person_is_not_stored() {
-    let mut town = ConsentFixture::new();
-    town.try_says(0, "bob", json!({"chat": "blocked"})).unwrap();
-    town.says("alice", json!({"ask": "open"}));
-    assert_eq!(about_cards(&town.bench, 1, 0), ["card"]);
-    assert_eq!(reach(&mut town, 0, "bob")["source"], "default");
-    town.try_says(0, "bob", json!({})).unwrap();
-    town.says("alice", json!({"ask": "no"}));
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "no");
+    let mut fixture = ConsentFixture::new();
+    fixture.try_set_grant(0, "bob", json!({"chat": "blocked"})).unwrap();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    assert_eq!(about_cards(&fixture.engines, 1, 0), ["card"]);
+    assert_eq!(reach(&mut fixture, 0, "bob")["source"], "default");
+    fixture.try_set_grant(0, "bob", json!({})).unwrap();
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["ask"], "no");
 }
 
 #[test]
 fn re_signed_grant_sends_a_card_and_card_numbers_rise_despite_clock_rollback() {
-    let mut town = ConsentFixture::of(&FOUR);
+    let mut fixture = ConsentFixture::of(&FOUR);
     let said = json!({"agentMail": "blocked", "ask": "open"});
-    town.try_says(3, "alice", said).unwrap();
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "open");
-    remove(&mut town.bench, 3);
-    town.bench.advance(5_000);
-    let told = reach(&mut town, 0, "bob");
+    fixture.try_set_grant(3, "alice", said).unwrap();
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["ask"], "open");
+    remove(&mut fixture.engines, 3);
+    fixture.engines.advance(5_000);
+    let told = reach(&mut fixture, 0, "bob");
     assert_eq!(told["can"], json!({"chat": true, "agentMail": false, "ask": "request"}));
     assert_eq!(told["source"], "card");
     let back = 3 * 60_000;
-    town.bench.now.wall = town.bench.now.wall.minus(back);
-    town.says("alice", json!({"ask": "no"}));
-    assert_eq!(reach(&mut town, 0, "bob")["can"]["ask"], "no");
-    let numbers = town.bench.relay.sent_by(1).into_iter().filter(|env| env["type"] == "message");
+    fixture.engines.now.wall = fixture.engines.now.wall.minus(back);
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    assert_eq!(reach(&mut fixture, 0, "bob")["can"]["ask"], "no");
     let numbers =
-        numbers.filter(|env| relay::device(env, "to") == town.bench.machine(0)).filter_map(|env| {
-            let data = town.bench.opened(0, &env)["message"]["parts"][0]["data"].clone();
+        fixture.engines.relay.sent_by(1).into_iter().filter(|env| env["type"] == "message");
+    let numbers = numbers
+        .filter(|env| relay::device(env, "to") == fixture.engines.machine(0))
+        .filter_map(|env| {
+            let data = fixture.engines.opened(0, &env)["message"]["parts"][0]["data"].clone();
             data["card"]["seq"].as_u64()
         });
     let numbers: Vec<u64> = numbers.collect();
@@ -318,13 +323,13 @@ fn re_signed_grant_sends_a_card_and_card_numbers_rise_despite_clock_rollback() {
 
 #[test]
 fn a_person_without_an_agent_is_listed_while_their_card_is_held() {
-    let mut bench = DaemonEngineFixture::reserved(&TWO);
-    (0..2).for_each(|at| bench.admin(at));
-    let contacts = bench.call(0, CONN, "contacts.list", json!({})).unwrap();
+    let mut engines = DaemonEngineFixture::reserved(&TWO);
+    (0..2).for_each(|at| engines.admin(at));
+    let contacts = engines.call(0, CONN, "contacts.list", json!({})).unwrap();
     assert_eq!(contacts["reach"], json!([]));
     let set = json!({"subject": {"person": "alice"}, "ask": "no"});
-    bench.call(1, CONN, "grant.set", set).unwrap();
-    bench.advance(1_000);
-    let contacts = bench.call(0, CONN, "contacts.list", json!({})).unwrap();
+    engines.call(1, CONN, "grant.set", set).unwrap();
+    engines.advance(1_000);
+    let contacts = engines.call(0, CONN, "contacts.list", json!({})).unwrap();
     assert_eq!(contacts["reach"][0]["person"], "bob");
 }

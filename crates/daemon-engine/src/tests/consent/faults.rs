@@ -48,23 +48,23 @@ impl WriteFailureMode {
 /// Sets up an unanswered request from Alice's agent. Bob's desk is offline, so its envelopes stay
 /// in its outbox.
 fn asked(case: RequestAnswerCase) -> (ConsentFixture, String) {
-    let mut town = ConsentFixture::of(&NAMES);
+    let mut fixture = ConsentFixture::of(&NAMES);
     // Bob's existing grant levels for Alice must stay unchanged.
-    town.says("alice", json!({"agentMail": "blocked"}));
+    fixture.set_grant("alice", json!({"agentMail": "blocked"}));
     let id = if case.task {
         let params = json!({"to": "bob/web@desk", "kind": "task", "parts": [{"text": "may I?"}]});
-        let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap();
+        let sent = fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap();
         sent["results"][0]["envelopeId"].as_str().unwrap().to_owned()
     } else {
-        town.bench.send(&town.alice, "bob/web@desk", "may I?")
+        fixture.engines.send(&fixture.alice, "bob/web@desk", "may I?")
     };
-    town.bench.advance(2_000);
-    town.bench.take_offline(DESK);
-    (town, id)
+    fixture.engines.advance(2_000);
+    fixture.engines.take_offline(DESK);
+    (fixture, id)
 }
 
 /// Returns the database's row counts for the request and its answer.
-fn stands(town: &ConsentFixture) -> Vec<i64> {
+fn stands(fixture: &ConsentFixture) -> Vec<i64> {
     let counts = [
         "SELECT count(*) FROM held",
         "SELECT count(*) FROM notices WHERE acked_at IS NULL",
@@ -76,32 +76,36 @@ fn stands(town: &ConsentFixture) -> Vec<i64> {
         "SELECT count(*) FROM outbox WHERE type = 'message'",
         "SELECT count(*) FROM ancestry",
     ];
-    counts.iter().map(|sql| town.bench.count(DESK, sql)).collect()
+    counts.iter().map(|sql| fixture.engines.count(DESK, sql)).collect()
 }
 
-fn answer(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase) -> Result<Value, String> {
+fn answer(
+    fixture: &mut ConsentFixture,
+    id: &str,
+    case: RequestAnswerCase,
+) -> Result<Value, String> {
     let params = json!({"id": id, "answer": case.answer});
-    town.bench.call(DESK, CONN, "request.answer", params)
+    fixture.engines.call(DESK, CONN, "request.answer", params)
 }
 
 /// Restarts Bob's desk, still offline.
-fn restart(town: &mut ConsentFixture) {
-    town.bench.restart(DESK);
-    town.bench.settle();
-    town.bench.admin(DESK);
-    town.bob = town.bench.resume(&town.bob);
+fn restart(fixture: &mut ConsentFixture) {
+    fixture.engines.restart(DESK);
+    fixture.engines.settle();
+    fixture.engines.admin(DESK);
+    fixture.bob = fixture.engines.resume(&fixture.bob);
 }
 
 /// Asserts that the request was answered exactly once, despite any faults.
-fn check(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase, what: &str) {
-    town.bench.relay.up = true;
-    town.bench.advance(120_000);
-    assert!(town.requests(DESK).is_empty(), "{what}");
+fn check(fixture: &mut ConsentFixture, id: &str, case: RequestAnswerCase, what: &str) {
+    fixture.engines.relay.up = true;
+    fixture.engines.advance(120_000);
+    assert!(fixture.requests(DESK).is_empty(), "{what}");
     let lets_in = matches!(case.answer, "once" | "always");
     let texts: &[&str] = if lets_in { &["may I?"] } else { &[] };
-    assert_eq!(town.texts(), texts, "{what}");
-    let receipts: Vec<String> = town
-        .bench
+    assert_eq!(fixture.texts(), texts, "{what}");
+    let receipts: Vec<String> = fixture
+        .engines
         .receipts(DESK, 0)
         .into_iter()
         .filter(|(about, _)| about == id)
@@ -113,59 +117,59 @@ fn check(town: &mut ConsentFixture, id: &str, case: RequestAnswerCase, what: &st
         (vec!["held", "rejected declined"], "rejected declined")
     };
     assert_eq!(receipts, told, "{what}");
-    assert_eq!(town.stage(id), stage, "{what}");
+    assert_eq!(fixture.stage(id), stage, "{what}");
     let (ask, chat) = match case.answer {
         "always" => (json!("open"), Value::Null),
         "block" => (Value::Null, json!("blocked")),
         _ => (Value::Null, Value::Null),
     };
     for at in [DESK, PHONE] {
-        let grants = town.grants(at)["grants"].clone();
+        let grants = fixture.grants(at)["grants"].clone();
         assert_eq!(grants.as_array().unwrap().len(), 1, "{what}");
         assert_eq!((&grants[0]["ask"], &grants[0]["chat"]), (&ask, &chat), "{what} {at}");
         assert_eq!(grants[0]["agentMail"], "blocked", "{what} {at}");
     }
-    assert_eq!(town.bench.count(DESK, "SELECT count(*) FROM outbox"), 0, "{what}");
+    assert_eq!(fixture.engines.count(DESK, "SELECT count(*) FROM outbox"), 0, "{what}");
     if case.task {
         let state = "SELECT count(*) FROM tasks WHERE state = 'TASK_STATE_SUBMITTED'";
-        let here = town.bench.count(DESK, state);
-        let there = town.bench.count(0, state);
+        let here = fixture.engines.count(DESK, state);
+        let there = fixture.engines.count(0, state);
         assert_eq!((here, there), (i64::from(lets_in), i64::from(lets_in)), "{what}");
     }
 }
 
 /// Injects a fault at each write of one answer in turn.
-fn at_every_write(case: RequestAnswerCase, trouble: WriteFailureMode) {
-    let (mut town, id) = asked(case);
-    let before = stands(&town);
+fn at_every_write(case: RequestAnswerCase, failure: WriteFailureMode) {
+    let (mut fixture, id) = asked(case);
+    let before = stands(&fixture);
     assert_eq!(before[0], 1, "it is held");
-    town.bench.set_faults(DESK, FaultPlan::none());
-    answer(&mut town, &id, case).unwrap();
-    let steps = town.bench.daemons[DESK].running.as_ref().unwrap().write_step_count();
-    let after = stands(&town);
+    fixture.engines.set_faults(DESK, FaultPlan::none());
+    answer(&mut fixture, &id, case).unwrap();
+    let steps = fixture.engines.daemons[DESK].running.as_ref().unwrap().write_step_count();
+    let after = stands(&fixture);
     assert!(steps > 3, "{steps}");
     assert_ne!(before, after);
-    check(&mut town, &id, case, "undisturbed");
+    check(&mut fixture, &id, case, "undisturbed");
     for step in 0..=steps {
-        let what = format!("{case:?} {trouble:?} at {step} of {steps}");
-        let (mut town, id) = asked(case);
-        town.bench.set_faults(DESK, trouble.plan(step));
-        let first = answer(&mut town, &id, case);
-        if matches!(trouble, WriteFailureMode::Dies) {
-            restart(&mut town);
+        let what = format!("{case:?} {failure:?} at {step} of {steps}");
+        let (mut fixture, id) = asked(case);
+        fixture.engines.set_faults(DESK, failure.plan(step));
+        let first = answer(&mut fixture, &id, case);
+        if matches!(failure, WriteFailureMode::Dies) {
+            restart(&mut fixture);
         }
-        town.bench.set_faults(DESK, FaultPlan::none());
-        let stands = stands(&town);
+        fixture.engines.set_faults(DESK, FaultPlan::none());
+        let stands = stands(&fixture);
         let is_done = stands == after;
         assert!(is_done || stands == before, "{what}: {stands:?}, not {before:?} or {after:?}");
         assert!(is_done || first.is_err(), "{what}: it was promised");
-        match answer(&mut town, &id, case) {
+        match answer(&mut fixture, &id, case) {
             Ok(answered) => {
                 assert_eq!((answered["answered"].clone(), is_done), (json!([id]), false))
             }
             Err(code) => assert_eq!((code.as_str(), is_done), ("not_found", true), "{what}"),
         }
-        check(&mut town, &id, case, &what);
+        check(&mut fixture, &id, case, &what);
     }
 }
 

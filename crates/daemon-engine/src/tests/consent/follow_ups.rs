@@ -10,7 +10,7 @@ use crate::tests::fixture::TestSessionHandle;
 
 /// Alice's agent in a conversation with Bob's.
 struct Conversation {
-    town: ConsentFixture,
+    fixture: ConsentFixture,
     request: String,
     /// The latest answer of Bob's agent.
     answer: String,
@@ -26,13 +26,13 @@ fn question(reply_to: Option<&str>) -> Value {
 
 impl ConsentFixture {
     fn send_as(&mut self, session: &TestSessionHandle, params: Value) -> String {
-        let sent = self.bench.ask(session, "msg.send", params).unwrap();
-        self.bench.advance(10_000);
+        let sent = self.engines.ask(session, "msg.send", params).unwrap();
+        self.engines.advance(10_000);
         sent["results"][0]["envelopeId"].as_str().unwrap().to_owned()
     }
 
     fn start_hooks(&mut self) {
-        self.bench
+        self.engines
             .ask(
                 &self.bob,
                 "session.register",
@@ -48,31 +48,31 @@ impl Conversation {
     }
 
     fn allowed_with(mut approval: Value) -> Self {
-        let (mut town, _) = ConsentFixture::in_guarded_turn();
-        town.start_hooks();
-        let request = town.send_as(&town.alice.clone(), question(None));
+        let (mut fixture, _) = ConsentFixture::in_guarded_turn();
+        fixture.start_hooks();
+        let request = fixture.send_as(&fixture.alice.clone(), question(None));
         approval["id"] = request.as_str().into();
         approval["answer"] = "once".into();
-        town.bench.call(1, TERMINAL, "request.answer", approval).unwrap();
+        fixture.engines.call(1, TERMINAL, "request.answer", approval).unwrap();
 
-        let mut conversation = Self { town, request: request.clone(), answer: String::new() };
+        let mut conversation = Self { fixture, request: request.clone(), answer: String::new() };
         conversation.answer(&request);
         conversation
     }
 
     fn call_as_agent(&mut self, method: &str, params: Value) -> Value {
-        self.town.bench.ask(&self.town.bob, method, params).unwrap()
+        self.fixture.engines.ask(&self.fixture.bob, method, params).unwrap()
     }
 
     fn answer(&mut self, id: &str) {
         self.call_as_agent("item.read", json!({"id": id}));
         self.call_as_agent("news.settle", json!({"sent": true}));
         let params = json!({"to": "alice/api", "replyTo": id, "parts": [{"text": "8080"}]});
-        self.answer = self.town.send_as(&self.town.bob.clone(), params);
+        self.answer = self.fixture.send_as(&self.fixture.bob.clone(), params);
     }
 
     fn follow_up(&mut self) -> String {
-        self.town.send_as(&self.town.alice.clone(), question(Some(&self.answer)))
+        self.fixture.send_as(&self.fixture.alice.clone(), question(Some(&self.answer)))
     }
 
     /// Whether a message may wake Bob's agent. It must never do so without the guard.
@@ -84,12 +84,12 @@ impl Conversation {
     }
 
     fn is_readable(&mut self, id: &str) -> bool {
-        self.town.bench.ask(&self.town.bob, "item.read", json!({"id": id})).is_ok()
+        self.fixture.engines.ask(&self.fixture.bob, "item.read", json!({"id": id})).is_ok()
     }
 
     fn is_request(&mut self, id: &str) -> bool {
-        self.town
-            .bench
+        self.fixture
+            .engines
             .call(1, CONN, "request.list", json!({"stopped": true}))
             .unwrap()
             .to_string()
@@ -101,8 +101,8 @@ impl Conversation {
 fn one_approval_covers_ten_guarded_follow_ups_also_after_act_and_a_restart() {
     for act in [false, true] {
         let mut conversation = Conversation::allowed_with(json!({"followUps": true, "act": act}));
-        conversation.town.restart(1);
-        conversation.town.start_hooks();
+        conversation.fixture.restart(1);
+        conversation.fixture.start_hooks();
         for _ in 0..10 {
             let id = conversation.follow_up();
             assert!(conversation.wakes(&id) && !conversation.is_request(&id));
@@ -140,32 +140,32 @@ fn thanks_tasks_attachments_new_questions_and_other_addresses_are_no_follow_ups(
     for change in changes {
         let mut params = question(Some(&conversation.answer));
         change(&mut params);
-        let id = conversation.town.send_as(&conversation.town.alice.clone(), params.clone());
+        let id = conversation.fixture.send_as(&conversation.fixture.alice.clone(), params.clone());
         assert!(!conversation.wakes(&id), "{params}");
     }
 
     // Even a reply that Bob's agent addressed to another agent of Alice's opens nothing for that one.
-    let other = conversation.town.bench.session(0, "docs", json!({}));
-    conversation.town.try_says(0, "bob", json!({"ask": "open"})).unwrap();
-    conversation.town.bench.advance(5_000);
+    let other = conversation.fixture.engines.session(0, "docs", json!({}));
+    conversation.fixture.try_set_grant(0, "bob", json!({"ask": "open"})).unwrap();
+    conversation.fixture.engines.advance(5_000);
     let params =
         json!({"to": "alice/docs", "replyTo": conversation.request, "parts": [{"text": "8080"}]});
-    let answer = conversation.town.send_as(&conversation.town.bob.clone(), params);
-    let id = conversation.town.send_as(&other, question(Some(&answer)));
+    let answer = conversation.fixture.send_as(&conversation.fixture.bob.clone(), params);
+    let id = conversation.fixture.send_as(&other, question(Some(&answer)));
     assert!(!conversation.wakes(&id) && conversation.is_request(&id));
 }
 
 #[test]
 fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
     fn limit_briefly(conversation: &mut Conversation, levels: Value) {
-        conversation.town.says("alice", levels);
-        conversation.town.says("alice", json!({"chat": "open", "ask": "request"}));
+        conversation.fixture.set_grant("alice", levels);
+        conversation.fixture.set_grant("alice", json!({"chat": "open", "ask": "request"}));
     }
     let endings: [fn(&mut Conversation); 8] = [
         |conversation| {
             _ = conversation
-                .town
-                .bench
+                .fixture
+                .engines
                 .call(1, CONN, "followUps.end", json!({"id": conversation.request}))
                 .unwrap()
         },
@@ -189,8 +189,8 @@ fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
             conversation.call_as_agent("guard.exposure", json!({}));
         },
         |conversation| {
-            conversation.town.bench.restore(1);
-            conversation.town.restart(1);
+            conversation.fixture.engines.restore(1);
+            conversation.fixture.restart(1);
         },
     ];
 
@@ -199,7 +199,7 @@ fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
         let unseen = conversation.follow_up();
         assert!(conversation.wakes(&unseen));
         end(&mut conversation);
-        conversation.town.start_hooks();
+        conversation.fixture.start_hooks();
 
         let later = conversation.follow_up();
         assert!(!conversation.wakes(&unseen) && !conversation.wakes(&later), "ending {number}");
@@ -213,7 +213,7 @@ fn each_ending_stops_later_follow_ups_and_those_that_the_agent_has_not_seen() {
 #[test]
 fn follow_ups_end_after_an_hour() {
     let mut conversation = Conversation::new();
-    conversation.town.bench.advance(3_600_000);
+    conversation.fixture.engines.advance(3_600_000);
     let id = conversation.follow_up();
     assert!(!conversation.wakes(&id) && conversation.is_request(&id));
 }
@@ -222,58 +222,59 @@ fn follow_ups_end_after_an_hour() {
 fn an_agent_ends_only_its_own_conversations() {
     let mut conversation = Conversation::new();
     let params = json!({"id": conversation.request});
-    let bench = &mut conversation.town.bench;
-    let other = bench.session(1, "docs", json!({}));
+    let engines = &mut conversation.fixture.engines;
+    let other = engines.session(1, "docs", json!({}));
 
-    assert_eq!(bench.ask(&other, "followUps.end", params.clone()).unwrap()["ended"], json!([]));
-    bench.open_client(1, 902, crate::SocketTier::Agent, crate::ClientProcessAncestry::default());
-    assert_eq!(bench.call(1, 902, "followUps.end", params).unwrap_err(), "forbidden");
+    assert_eq!(engines.ask(&other, "followUps.end", params.clone()).unwrap()["ended"], json!([]));
+    engines.open_client(1, 902, crate::SocketTier::Agent, crate::ClientProcessAncestry::default());
+    assert_eq!(engines.call(1, 902, "followUps.end", params).unwrap_err(), "forbidden");
     let id = conversation.follow_up();
     assert!(conversation.wakes(&id));
 }
 
 #[test]
 fn a_guarded_answer_without_reply_to_passes_the_askers_ban_on_requests() {
-    let (mut town, request) = ConsentFixture::in_guarded_turn();
-    town.try_says(0, "bob", json!({"ask": "no"})).unwrap();
-    town.send_as(
-        &town.bob.clone(),
+    let (mut fixture, request) = ConsentFixture::in_guarded_turn();
+    fixture.try_set_grant(0, "bob", json!({"ask": "no"})).unwrap();
+    fixture.send_as(
+        &fixture.bob.clone(),
         json!({"to": "alice/api", "parts": [{"text": "8080"}], "guarded": true}),
     );
 
-    assert_eq!(town.bench.texts(&town.alice), ["8080"]);
-    assert_eq!(town.stage(&request), "replied");
+    assert_eq!(fixture.engines.texts(&fixture.alice), ["8080"]);
+    assert_eq!(fixture.stage(&request), "replied");
 }
 
 #[test]
 fn an_answer_causes_a_notification_unless_a_command_waits_for_it() {
     for is_waiting in [false, true] {
-        let mut town = ConsentFixture::new();
-        town.says("alice", json!({"ask": "open"}));
-        town.bench.configure(0, |config| config.notify.desktop = true);
-        town.bench.advance(3_000);
-        let terminal = town.bench.session(0, "cli", json!({"agent": "cli"}));
-        town.bench.ask(&terminal, "events.subscribe", json!({})).unwrap();
-        let id = town.send_as(&terminal, question(None));
+        let mut fixture = ConsentFixture::new();
+        fixture.set_grant("alice", json!({"ask": "open"}));
+        fixture.engines.configure(0, |config| config.notify.desktop = true);
+        fixture.engines.advance(3_000);
+        let terminal = fixture.engines.session(0, "cli", json!({"agent": "cli"}));
+        fixture.engines.ask(&terminal, "events.subscribe", json!({})).unwrap();
+        let id = fixture.send_as(&terminal, question(None));
         if is_waiting {
-            town.bench.ask(&terminal, "item.read", json!({"id": id})).unwrap();
+            fixture.engines.ask(&terminal, "item.read", json!({"id": id})).unwrap();
         }
 
-        town.bench.daemons[0].notified.clear();
-        town.send_as(
-            &town.bob.clone(),
+        fixture.engines.daemons[0].notified.clear();
+        fixture.send_as(
+            &fixture.bob.clone(),
             json!({"to": "alice/cli", "replyTo": id, "parts": [{"text": "8080"}]}),
         );
-        assert_eq!(town.bench.daemons[0].notified.is_empty(), is_waiting);
+        assert_eq!(fixture.engines.daemons[0].notified.is_empty(), is_waiting);
     }
 }
 
 #[test]
 fn an_unanswered_question_waits_for_a_new_yes_in_the_next_window() {
     for act in [false, true] {
-        let (mut town, _) = ConsentFixture::in_guarded_turn();
-        let request = town.send_as(&town.alice.clone(), question(None));
-        town.bench
+        let (mut fixture, _) = ConsentFixture::in_guarded_turn();
+        let request = fixture.send_as(&fixture.alice.clone(), question(None));
+        fixture
+            .engines
             .call(
                 1,
                 TERMINAL,
@@ -281,13 +282,13 @@ fn an_unanswered_question_waits_for_a_new_yes_in_the_next_window() {
                 json!({"id": request, "answer": "once", "act": act}),
             )
             .unwrap();
-        town.bench.ask(&town.bob, "item.read", json!({"id": request})).unwrap();
-        town.bench.ask(&town.bob, "session.unregister", json!({})).unwrap();
+        fixture.engines.ask(&fixture.bob, "item.read", json!({"id": request})).unwrap();
+        fixture.engines.ask(&fixture.bob, "session.unregister", json!({})).unwrap();
 
-        let next = town.bench.session(1, "web", json!({"hooks": true}));
-        assert_eq!(town.bench.ask(&next, "news.list", json!({})).unwrap()["items"], 0);
+        let next = fixture.engines.session(1, "web", json!({"hooks": true}));
+        assert_eq!(fixture.engines.ask(&next, "news.list", json!({})).unwrap()["items"], 0);
         assert_eq!(
-            town.bench.call(1, CONN, "agents.attention", json!({})).unwrap()["exchanges"][0]["id"],
+            fixture.engines.call(1, CONN, "agents.attention", json!({})).unwrap()["exchanges"][0]["id"],
             request
         );
     }
@@ -304,7 +305,8 @@ fn an_ended_conversation_does_not_wake_the_next_window() {
         }
         conversation.call_as_agent("session.unregister", json!({}));
 
-        conversation.town.bob = conversation.town.bench.session(1, "web", json!({"hooks": true}));
+        conversation.fixture.bob =
+            conversation.fixture.engines.session(1, "web", json!({"hooks": true}));
         assert!(!conversation.wakes(&id));
         assert_eq!(conversation.is_request(&id), !is_denied);
     }
@@ -313,14 +315,15 @@ fn an_ended_conversation_does_not_wake_the_next_window() {
 #[test]
 fn a_report_without_reply_to_after_act_opens_no_unguarded_turn() {
     let mut conversation = Conversation::new();
-    let town = &mut conversation.town;
-    let id = town.send_as(&town.alice.clone(), question(None));
-    town.bench
+    let fixture = &mut conversation.fixture;
+    let id = fixture.send_as(&fixture.alice.clone(), question(None));
+    fixture
+        .engines
         .call(1, TERMINAL, "request.answer", json!({"id": id, "answer": "once", "act": true}))
         .unwrap();
-    town.bench.ask(&town.bob, "item.read", json!({"id": id})).unwrap();
-    conversation.answer =
-        town.send_as(&town.bob.clone(), json!({"to": "alice/api", "parts": [{"text": "Done"}]}));
+    fixture.engines.ask(&fixture.bob, "item.read", json!({"id": id})).unwrap();
+    conversation.answer = fixture
+        .send_as(&fixture.bob.clone(), json!({"to": "alice/api", "parts": [{"text": "Done"}]}));
 
     let later = conversation.follow_up();
     assert!(!conversation.wakes(&later));
@@ -333,38 +336,42 @@ fn an_answer_without_reply_to_goes_only_to_the_one_open_question() {
     assert!(conversation.is_readable(&first) && conversation.is_readable(&second));
     let answer = json!({"to": "alice/api", "parts": [{"text": "Yes"}], "guarded": true});
     assert!(
-        conversation.town.bench.ask(&conversation.town.bob, "msg.send", answer.clone()).is_err()
+        conversation
+            .fixture
+            .engines
+            .ask(&conversation.fixture.bob, "msg.send", answer.clone())
+            .is_err()
     );
 
     conversation.answer(&second);
-    conversation.town.send_as(&conversation.town.bob.clone(), answer);
-    assert_eq!(conversation.town.stage(&first), "replied");
+    conversation.fixture.send_as(&conversation.fixture.bob.clone(), answer);
+    assert_eq!(conversation.fixture.stage(&first), "replied");
 }
 
 #[test]
 fn an_allowed_conversation_has_a_wake_for_the_question_and_each_follow_up() {
     let mut conversation = Conversation::new();
     conversation.follow_up();
-    let ConsentFixture { bench, bob, .. } = &mut conversation.town;
+    let ConsentFixture { engines, bob, .. } = &mut conversation.fixture;
     for number in 0..=11 {
-        let call = bench.begin(1, CONN, "news.wait", json!({"key": bob.key}));
-        bench.settle();
-        assert_eq!(bench.answer(1, &call).is_some(), number < 11, "{number}");
+        let call = engines.begin(1, CONN, "news.wait", json!({"key": bob.key}));
+        engines.settle();
+        assert_eq!(engines.answer(1, &call).is_some(), number < 11, "{number}");
     }
 }
 
 #[test]
 fn expect_says_next_prompt_only_for_mail_that_cannot_wake() {
     for (is_follow_up, has_waiter) in [(true, true), (true, false), (false, true)] {
-        let Conversation { mut town, answer, .. } = Conversation::new();
+        let Conversation { mut fixture, answer, .. } = Conversation::new();
         let waiter = has_waiter
-            .then(|| town.bench.begin(1, CONN, "news.wait", json!({"key": town.bob.key})));
-        town.bench.advance(3_000);
+            .then(|| fixture.engines.begin(1, CONN, "news.wait", json!({"key": fixture.bob.key})));
+        fixture.engines.advance(3_000);
 
         let params = question(is_follow_up.then_some(&answer));
-        let sent = town.bench.ask(&town.alice, "msg.send", params).unwrap();
-        town.bench.advance(3_000);
-        let is_woken = waiter.is_some_and(|call| town.bench.answer(1, &call).is_some());
+        let sent = fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap();
+        fixture.engines.advance(3_000);
+        let is_woken = waiter.is_some_and(|call| fixture.engines.answer(1, &call).is_some());
         assert_eq!(is_woken, is_follow_up && has_waiter);
         assert_eq!(sent["results"][0]["expect"].as_str(), (!is_woken).then_some("next_prompt"));
     }

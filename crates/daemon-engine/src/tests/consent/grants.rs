@@ -9,39 +9,39 @@ use super::{ConsentFixture, THREE};
 
 #[test]
 fn new_grant_replaces_all_levels_and_an_empty_grant_clears() {
-    let mut town = ConsentFixture::new();
-    let first = town.says("alice", json!({"chat": "muted", "ask": "no"}));
-    assert_eq!(first["by"], json!(town.bench.machine(1)));
+    let mut fixture = ConsentFixture::new();
+    let first = fixture.set_grant("alice", json!({"chat": "muted", "ask": "no"}));
+    assert_eq!(first["by"], json!(fixture.engines.machine(1)));
     assert_eq!(first["subject"], json!({"person": "alice"}));
-    let second = town.says("alice", json!({"ask": "open"}));
+    let second = fixture.set_grant("alice", json!({"ask": "open"}));
     assert_eq!(second.get("chat"), None, "a level that is left out is the default");
     assert!(second["ts"].as_u64() > first["ts"].as_u64());
     assert_ne!(second["id"], first["id"]);
-    let clear = town.says("alice", json!({}));
+    let clear = fixture.set_grant("alice", json!({}));
     assert_eq!(clear.get("ask"), None);
-    assert_eq!(town.grants(1)["grants"], json!([clear]));
+    assert_eq!(fixture.grants(1)["grants"], json!([clear]));
 }
 
 #[test]
 fn a_later_grant_wins_also_when_the_clock_went_back() {
-    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk"), ("bob", "phone")]);
-    let first = town.says("alice", json!({"ask": "open"}));
-    town.bench.now.wall = town.bench.now.wall.minus(60_000);
-    let second = town.says("alice", json!({"chat": "blocked"}));
+    let mut fixture = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk"), ("bob", "phone")]);
+    let first = fixture.set_grant("alice", json!({"ask": "open"}));
+    fixture.engines.now.wall = fixture.engines.now.wall.minus(60_000);
+    let second = fixture.set_grant("alice", json!({"chat": "blocked"}));
     assert_eq!(second["ts"].as_u64().unwrap(), first["ts"].as_u64().unwrap() + 1);
-    town.bench.advance(1_000);
-    assert_eq!(town.grants(2)["grants"][0]["chat"], "blocked");
+    fixture.engines.advance(1_000);
+    assert_eq!(fixture.grants(2)["grants"][0]["chat"], "blocked");
 }
 
 #[test]
 fn trust_has_an_end_of_thirty_days_or_another_within_ninety() {
-    let mut town = ConsentFixture::new();
-    let now = town.bench.now.wall;
-    let grant = town.says("alice", json!({"ask": "open", "trust": true}));
+    let mut fixture = ConsentFixture::new();
+    let now = fixture.engines.now.wall;
+    let grant = fixture.set_grant("alice", json!({"ask": "open", "trust": true}));
     assert_eq!(grant["trustedUntil"], json!(now.plus(TRUST_DEFAULT_MS)));
-    let until = town.bench.now.wall.plus(TRUST_MAX_MS);
-    town.says("alice", json!({"ask": "open", "trustedUntil": until}));
-    let now = town.bench.now.wall;
+    let until = fixture.engines.now.wall.plus(TRUST_MAX_MS);
+    fixture.set_grant("alice", json!({"ask": "open", "trustedUntil": until}));
+    let now = fixture.engines.now.wall;
     for levels in [
         json!({"trust": true}),
         json!({"ask": "request", "trust": true}),
@@ -51,38 +51,42 @@ fn trust_has_an_end_of_thirty_days_or_another_within_ninety() {
         json!({"discoverable": true}),
     ] {
         let told = format!("{levels}");
-        assert_eq!(town.try_says(1, "alice", levels).unwrap_err(), "invalid_request", "{told}");
+        assert_eq!(
+            fixture.try_set_grant(1, "alice", levels).unwrap_err(),
+            "invalid_request",
+            "{told}"
+        );
     }
 }
 
 #[test]
 fn grant_about_oneself_sets_only_discoverable() {
-    let mut town = ConsentFixture::new();
-    assert_eq!(town.says("bob", json!({"discoverable": false}))["discoverable"], false);
+    let mut fixture = ConsentFixture::new();
+    assert_eq!(fixture.set_grant("bob", json!({"discoverable": false}))["discoverable"], false);
     for levels in [json!({"ask": "open"}), json!({"chat": "open"}), json!({"agentMail": "open"})] {
-        assert_eq!(town.try_says(1, "bob", levels).unwrap_err(), "invalid_request");
+        assert_eq!(fixture.try_set_grant(1, "bob", levels).unwrap_err(), "invalid_request");
     }
-    assert_eq!(town.try_says(1, "zoe", json!({"ask": "no"})).unwrap_err(), "not_found");
+    assert_eq!(fixture.try_set_grant(1, "zoe", json!({"ask": "no"})).unwrap_err(), "not_found");
 }
 
 #[test]
 fn grants_are_listed_newest_first_and_by_subject() {
-    let mut town = ConsentFixture::of(&THREE);
-    let alice = town.says("alice", json!({"ask": "no"}));
-    let carol = town.says("carol", json!({"chat": "blocked"}));
-    assert_eq!(town.grants(1), json!({"grants": [carol, alice], "review": []}));
+    let mut fixture = ConsentFixture::of(&THREE);
+    let alice = fixture.set_grant("alice", json!({"ask": "no"}));
+    let carol = fixture.set_grant("carol", json!({"chat": "blocked"}));
+    assert_eq!(fixture.grants(1), json!({"grants": [carol, alice], "review": []}));
     let one = json!({"subject": {"person": "alice"}});
-    let listed = town.bench.call(1, CONN, "grant.list", one).unwrap();
+    let listed = fixture.engines.call(1, CONN, "grant.list", one).unwrap();
     assert_eq!(listed["grants"], json!([alice]));
     let none = json!({"subject": {"channel": "eng"}});
-    assert_eq!(town.bench.call(1, CONN, "grant.list", none).unwrap_err(), "not_found");
+    assert_eq!(fixture.engines.call(1, CONN, "grant.list", none).unwrap_err(), "not_found");
 }
 
 #[test]
 fn at_most_two_thousand_grants_are_stored() {
-    let mut town = ConsentFixture::of(&THREE);
-    town.says("alice", json!({"ask": "no"}));
-    let store = town.bench.kill(1);
+    let mut fixture = ConsentFixture::of(&THREE);
+    fixture.set_grant("alice", json!({"ask": "no"}));
+    let store = fixture.engines.kill(1);
     let store = super::super::fixture::write(store, |tx| {
         tx.execute(
             "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1999)
@@ -92,17 +96,23 @@ fn at_most_two_thousand_grants_are_stored() {
         )
         .map(drop)
     });
-    town.bench.start(1, store);
-    town.bench.advance(3_000);
-    town.bench.admin(1);
-    assert_eq!(town.try_says(1, "carol", json!({"ask": "no"})).unwrap_err(), "rate_limited");
-    assert!(town.try_says(1, "alice", json!({"ask": "open"})).is_ok(), "one that is there changes");
+    fixture.engines.start(1, store);
+    fixture.engines.advance(3_000);
+    fixture.engines.admin(1);
+    assert_eq!(
+        fixture.try_set_grant(1, "carol", json!({"ask": "no"})).unwrap_err(),
+        "rate_limited"
+    );
+    assert!(
+        fixture.try_set_grant(1, "alice", json!({"ask": "open"})).is_ok(),
+        "one that is there changes"
+    );
 }
 
 #[test]
 fn each_preview_is_one_fixed_sentence_of_the_same_call() {
-    let mut town = ConsentFixture::new();
-    let mut preview = |params: Value| town.bench.call(1, CONN, "grant.set.preview", params);
+    let mut fixture = ConsentFixture::new();
+    let mut preview = |params: Value| fixture.engines.call(1, CONN, "grant.set.preview", params);
     let alice = json!({"person": "alice"});
 
     for (levels, sentence) in [
@@ -158,26 +168,26 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         assert_eq!(preview(params).unwrap_err(), "invalid_request");
     }
     assert_eq!(preview(json!({"subject": {"person": "zoe"}})).unwrap_err(), "not_found");
-    assert_eq!(town.grants(1)["grants"], json!([]), "nothing was set");
+    assert_eq!(fixture.grants(1)["grants"], json!([]), "nothing was set");
 }
 
 #[test]
 fn the_person_is_told_a_week_before_trust_ends_and_once() {
-    let mut town = ConsentFixture::new();
-    let grant = town.says("alice", json!({"ask": "open", "trust": true}));
+    let mut fixture = ConsentFixture::new();
+    let grant = fixture.set_grant("alice", json!({"ask": "open", "trust": true}));
     let week = 7 * 86_400_000;
-    town.bench.skip(TRUST_DEFAULT_MS - week - 180_000);
-    town.bench.advance(60_000);
+    fixture.engines.skip(TRUST_DEFAULT_MS - week - 180_000);
+    fixture.engines.advance(60_000);
 
-    let alerts = |town: &mut ConsentFixture| {
-        let list = town.bench.call(1, CONN, "notice.list", json!({})).unwrap();
+    let alerts = |fixture: &mut ConsentFixture| {
+        let list = fixture.engines.call(1, CONN, "notice.list", json!({})).unwrap();
         let notices = list["notices"].as_array().unwrap().clone();
         notices.into_iter().filter(|notice| notice["category"] == "alert").collect::<Vec<_>>()
     };
-    assert!(alerts(&mut town).is_empty());
+    assert!(alerts(&mut fixture).is_empty());
 
-    town.bench.advance(240_000);
-    let told = alerts(&mut town);
+    fixture.engines.advance(240_000);
+    let told = alerts(&mut fixture);
     assert_eq!(told.len(), 1);
     assert_eq!(told[0]["id"], format!("a_trust{}", grant["id"].as_str().unwrap()));
     assert_eq!(told[0]["from"]["name"], "alice");
@@ -186,24 +196,25 @@ fn the_person_is_told_a_week_before_trust_ends_and_once() {
         "Trust you gave this person ends on 2027-02-14; renew it or let it lapse."
     );
 
-    town.bench.call(1, CONN, "notice.ack", json!({"ids": [told[0]["id"]]})).unwrap();
-    town.bench.skip(week / 2);
+    fixture.engines.call(1, CONN, "notice.ack", json!({"ids": [told[0]["id"]]})).unwrap();
+    fixture.engines.skip(week / 2);
     // This also holds after the notification itself was swept.
-    let store = town.bench.kill(1);
+    let store = fixture.engines.kill(1);
     let store =
         super::super::fixture::write(store, |tx| tx.execute("DELETE FROM notices", ()).map(drop));
-    town.bench.start(1, store);
-    town.bench.advance(61_000);
-    town.bench.admin(1);
-    assert!(alerts(&mut town).is_empty());
+    fixture.engines.start(1, store);
+    fixture.engines.advance(61_000);
+    fixture.engines.admin(1);
+    assert!(alerts(&mut fixture).is_empty());
 }
 
 #[test]
 fn person_details_include_their_grant() {
-    let mut town = ConsentFixture::of(&THREE);
-    let grant = town.says("alice", json!({"chat": "muted", "ask": "no"}));
+    let mut fixture = ConsentFixture::of(&THREE);
+    let grant = fixture.set_grant("alice", json!({"chat": "muted", "ask": "no"}));
     let mut shown = |person: &str| {
-        let detail = town.bench.call(1, CONN, "people.get", json!({"person": person})).unwrap();
+        let detail =
+            fixture.engines.call(1, CONN, "people.get", json!({"person": person})).unwrap();
         detail.get("grant").cloned()
     };
     assert_eq!(shown("alice"), Some(grant));
@@ -212,9 +223,9 @@ fn person_details_include_their_grant() {
 
 #[test]
 fn invalid_grant_level_error_names_the_parameter() {
-    let mut town = ConsentFixture::new();
+    let mut fixture = ConsentFixture::new();
     let found = json!({"name": "ops", "persons": ["alice"]});
-    town.bench.call(1, CONN, "channel.create", found).unwrap();
+    fixture.engines.call(1, CONN, "channel.create", found).unwrap();
     let alice = json!({"person": "alice"});
     let bob = json!({"person": "bob"});
     let ops = json!({"channel": "ops"});
@@ -228,12 +239,12 @@ fn invalid_grant_level_error_names_the_parameter() {
         for method in ["grant.set", "grant.set.preview"] {
             let mut params = json!({"subject": subject});
             params[name] = level.clone();
-            let id = town.bench.begin(1, CONN, method, params);
-            town.bench.settle();
-            let error = town.bench.error(1, &id);
+            let id = fixture.engines.begin(1, CONN, method, params);
+            fixture.engines.settle();
+            let error = fixture.engines.error(1, &id);
             assert_eq!(error["data"]["code"], "invalid_request", "{error}");
             assert_eq!(error["data"]["field"], field, "{method} {subject} {name}");
         }
     }
-    assert_eq!(town.grants(1)["grants"], json!([]));
+    assert_eq!(fixture.grants(1)["grants"], json!([]));
 }

@@ -9,9 +9,9 @@ use super::{ConsentFixture, TestSessionHandle};
 impl ConsentFixture {
     /// Has one of Bob's sessions write to Alice's agent, and returns the id.
     fn question_from(&mut self, asker: &TestSessionHandle) -> String {
-        self.try_says(0, "bob", json!({"ask": "open"})).unwrap();
-        let id = self.bench.send(asker, "alice/api", "question");
-        self.bench.advance(1_000);
+        self.try_set_grant(0, "bob", json!({"ask": "open"})).unwrap();
+        let id = self.engines.send(asker, "alice/api", "question");
+        self.engines.advance(1_000);
         id
     }
 
@@ -20,37 +20,37 @@ impl ConsentFixture {
         params["to"] = to.into();
         params["replyTo"] = id.into();
         params["parts"] = json!([{"text": "answer"}]);
-        let sent = self.bench.ask(&self.alice, "msg.send", params).unwrap();
-        self.bench.advance(5_000);
+        let sent = self.engines.ask(&self.alice, "msg.send", params).unwrap();
+        self.engines.advance(5_000);
         self.stage(sent["results"][0]["envelopeId"].as_str().unwrap())
     }
 }
 
 #[test]
 fn a_reply_skips_approval_only_as_one_of_five_messages_to_the_agent_that_wrote() {
-    let mut town = ConsentFixture::new();
-    town.bench.announced_session(1, "other");
-    let id = town.question_from(&town.bob.clone());
+    let mut fixture = ConsentFixture::new();
+    fixture.engines.announced_session(1, "other");
+    let id = fixture.question_from(&fixture.bob.clone());
 
-    assert_eq!(town.reply("bob/other", &id, json!({})), "held");
-    assert_eq!(town.reply("bob/web", &id, json!({"kind": "task"})), "held");
+    assert_eq!(fixture.reply("bob/other", &id, json!({})), "held");
+    assert_eq!(fixture.reply("bob/web", &id, json!({"kind": "task"})), "held");
     for _ in 0..5 {
-        assert_eq!(town.reply("bob/web", &id, json!({})), "delivered");
+        assert_eq!(fixture.reply("bob/web", &id, json!({})), "delivered");
     }
-    town.restart(1);
-    assert_eq!(town.reply("bob/web", &id, json!({})), "held");
+    fixture.restart(1);
+    assert_eq!(fixture.reply("bob/web", &id, json!({})), "held");
 }
 
 #[test]
 fn a_persons_mailbox_takes_any_number_of_replies_and_opens_no_agent() {
-    let mut town = ConsentFixture::new();
-    let mailbox = town.bench.session(1, "cli", json!({"agent": "cli"}));
-    let id = town.question_from(&mailbox);
+    let mut fixture = ConsentFixture::new();
+    let mailbox = fixture.engines.session(1, "cli", json!({"agent": "cli"}));
+    let id = fixture.question_from(&mailbox);
 
     for _ in 0..7 {
-        assert_eq!(town.reply("bob/cli", &id, json!({})), "delivered");
+        assert_eq!(fixture.reply("bob/cli", &id, json!({})), "delivered");
     }
-    assert_eq!(town.reply("bob/web", &id, json!({})), "held");
+    assert_eq!(fixture.reply("bob/web", &id, json!({})), "held");
 }
 
 #[test]
@@ -58,35 +58,35 @@ fn a_block_or_ask_no_lets_only_the_first_real_answer_through() {
     let automatic = json!({"metadata": {REPLY_EXTENSION: {"automatic": true}}});
     for levels in [json!({"chat": "blocked"}), json!({"ask": "no"})] {
         for (name, agent) in [("shop", "codex"), ("cli", "cli")] {
-            let mut town = ConsentFixture::new();
-            let asker = town.bench.session(1, name, json!({"agent": agent}));
+            let mut fixture = ConsentFixture::new();
+            let asker = fixture.engines.session(1, name, json!({"agent": agent}));
             let to = format!("bob/{name}");
-            let answered = town.question_from(&asker);
-            let open = town.question_from(&asker);
-            assert_eq!(town.reply(&to, &answered, json!({})), "delivered");
-            town.says("alice", levels.clone());
+            let answered = fixture.question_from(&asker);
+            let open = fixture.question_from(&asker);
+            assert_eq!(fixture.reply(&to, &answered, json!({})), "delivered");
+            fixture.set_grant("alice", levels.clone());
 
-            assert_eq!(town.reply(&to, &answered, json!({})), "rejected refused");
-            assert_eq!(town.reply(&to, &open, automatic.clone()), "rejected refused");
-            assert_eq!(town.reply("bob/web", &open, json!({})), "rejected refused");
-            assert_eq!(town.reply(&to, &open, json!({})), "delivered");
-            assert_eq!(town.reply(&to, &open, json!({})), "rejected refused");
+            assert_eq!(fixture.reply(&to, &answered, json!({})), "rejected refused");
+            assert_eq!(fixture.reply(&to, &open, automatic.clone()), "rejected refused");
+            assert_eq!(fixture.reply("bob/web", &open, json!({})), "rejected refused");
+            assert_eq!(fixture.reply(&to, &open, json!({})), "delivered");
+            assert_eq!(fixture.reply(&to, &open, json!({})), "rejected refused");
         }
     }
 }
 
 #[test]
 fn a_reply_follows_a_take_over_but_not_a_namesake_in_another_folder() {
-    let mut town = ConsentFixture::new();
-    let first = town.bench.session(1, "shop", json!({"folder": "/shop"}));
-    let id = town.question_from(&first);
-    town.bench.leave(&first);
+    let mut fixture = ConsentFixture::new();
+    let first = fixture.engines.session(1, "shop", json!({"folder": "/shop"}));
+    let id = fixture.question_from(&first);
+    fixture.engines.leave(&first);
 
-    let second = town.bench.session(1, "shop", json!({"folder": "/shop"}));
-    assert_eq!(town.reply("bob/shop", &id, json!({})), "delivered");
+    let second = fixture.engines.session(1, "shop", json!({"folder": "/shop"}));
+    assert_eq!(fixture.reply("bob/shop", &id, json!({})), "delivered");
 
-    town.bench.ask(&second, "session.unregister", json!({})).unwrap();
-    town.bench.session(1, "shop", json!({"folder": "/elsewhere"}));
-    town.bench.advance(10_000);
-    assert_eq!(town.reply("bob/shop-2", &id, json!({})), "held");
+    fixture.engines.ask(&second, "session.unregister", json!({})).unwrap();
+    fixture.engines.session(1, "shop", json!({"folder": "/elsewhere"}));
+    fixture.engines.advance(10_000);
+    assert_eq!(fixture.reply("bob/shop-2", &id, json!({})), "held");
 }

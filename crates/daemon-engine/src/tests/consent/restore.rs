@@ -9,25 +9,26 @@ use super::{CONN, ConsentFixture};
 fn unsent_mail_in_a_snapshot_leaves_only_if_the_person_releases_it() {
     for is_task in [false, true] {
         for answer in ["once", "decline"] {
-            let mut town = ConsentFixture::new();
-            town.says("alice", json!({"ask": "open"}));
-            town.bench.take_offline(0);
-            let id = if is_task { town.asks("Deploy.").0 } else { town.writes("Deploy.") };
+            let mut fixture = ConsentFixture::new();
+            fixture.set_grant("alice", json!({"ask": "open"}));
+            fixture.engines.take_offline(0);
+            let id = if is_task { fixture.asks("Deploy.").0 } else { fixture.writes("Deploy.") };
 
-            town.bench.restore(0);
-            town.bench.relay.up = true;
-            town.bench.advance(60_000);
-            town.restart(0);
-            assert!(town.texts().is_empty());
-            assert_eq!(town.requests(0)[0]["hold"]["cause"], "restored");
+            fixture.engines.restore(0);
+            fixture.engines.relay.up = true;
+            fixture.engines.advance(60_000);
+            fixture.restart(0);
+            assert!(fixture.texts().is_empty());
+            assert_eq!(fixture.requests(0)[0]["hold"]["cause"], "restored");
 
-            town.bench
+            fixture
+                .engines
                 .call(0, CONN, "request.answer", json!({"id": id, "answer": answer}))
                 .unwrap();
-            town.bench.advance(5_000);
-            assert_eq!(town.texts().len(), usize::from(answer == "once"));
-            assert!(town.requests(0).is_empty());
-            let notices = town.bench.call(0, CONN, "notice.list", json!({})).unwrap();
+            fixture.engines.advance(5_000);
+            assert_eq!(fixture.texts().len(), usize::from(answer == "once"));
+            assert!(fixture.requests(0).is_empty());
+            let notices = fixture.engines.call(0, CONN, "notice.list", json!({})).unwrap();
             assert!(!notices.to_string().contains("--restored"));
         }
     }

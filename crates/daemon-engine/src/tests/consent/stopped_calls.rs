@@ -13,17 +13,17 @@ pub(super) const SCRIPT: u64 = 901;
 impl ConsentFixture {
     /// Bob's agent has read a request of Alice's. Also returns its id.
     pub(super) fn in_guarded_turn() -> (Self, String) {
-        let mut town = Self::new();
-        let request = town.writes("Run the tests.");
-        town.answer(&request, "once").unwrap();
-        town.bench.ask(&town.bob, "item.read", json!({"id": request})).unwrap();
+        let mut fixture = Self::new();
+        let request = fixture.writes("Run the tests.");
+        fixture.answer(&request, "once").unwrap();
+        fixture.engines.ask(&fixture.bob, "item.read", json!({"id": request})).unwrap();
 
         let script = ClientProcessAncestry { host: Some(SHELL), ..Default::default() };
         let terminal =
             ClientProcessAncestry { has_terminal: true, is_typed: true, ..script.clone() };
-        town.bench.open_client(1, SCRIPT, SocketTier::Admin, script);
-        town.bench.open_client(1, TERMINAL, SocketTier::Admin, terminal);
-        (town, request)
+        fixture.engines.open_client(1, SCRIPT, SocketTier::Admin, script);
+        fixture.engines.open_client(1, TERMINAL, SocketTier::Admin, terminal);
+        (fixture, request)
     }
 
     /// Reports a stopped call of `make`, with `changes` to its parameters.
@@ -32,29 +32,29 @@ impl ConsentFixture {
             "tool": "Bash", "input": {"command": "make"}, "folder": "/shop", "deadline": 0, "deniedFor": {"person": "alice"}
         });
         params.as_object_mut().unwrap().extend(changes.as_object().cloned().unwrap());
-        self.bench.ask(&self.bob, "approval.ask", params).unwrap()
+        self.engines.ask(&self.bob, "approval.ask", params).unwrap()
     }
 
     fn allow_call(&mut self, conn: u64, id: &Value) -> Result<Value, String> {
-        self.bench.call(1, conn, "approval.answer", json!({"id": id, "allow": true}))
+        self.engines.call(1, conn, "approval.answer", json!({"id": id, "allow": true}))
     }
 }
 
 #[test]
 fn a_stopped_call_is_allowed_only_from_a_terminal_and_runs_once_exactly_as_shown() {
-    let (mut town, request) = ConsentFixture::in_guarded_turn();
-    let id = town.stop_call(json!({}))["pending"].take();
-    assert_eq!(town.stop_call(json!({}))["pending"], id);
+    let (mut fixture, request) = ConsentFixture::in_guarded_turn();
+    let id = fixture.stop_call(json!({}))["pending"].take();
+    assert_eq!(fixture.stop_call(json!({}))["pending"], id);
 
-    for conn in [CONN, SCRIPT, town.bob.conn] {
-        assert_eq!(town.allow_call(conn, &id).unwrap_err(), "forbidden");
+    for conn in [CONN, SCRIPT, fixture.bob.conn] {
+        assert_eq!(fixture.allow_call(conn, &id).unwrap_err(), "forbidden");
     }
     let always = json!({"id": id, "allow": true, "always": true});
-    assert!(town.bench.call(1, TERMINAL, "approval.answer", always).is_err());
-    town.allow_call(TERMINAL, &id).unwrap();
-    town.restart(1);
+    assert!(fixture.engines.call(1, TERMINAL, "approval.answer", always).is_err());
+    fixture.allow_call(TERMINAL, &id).unwrap();
+    fixture.restart(1);
 
-    let news = town.bench.ask(&town.bob, "news.list", json!({})).unwrap();
+    let news = fixture.engines.ask(&fixture.bob, "news.list", json!({})).unwrap();
     let answered = json!([{"id": id, "decision": {"decision": "allow"}}]);
     assert_eq!(
         news["guarded"],
@@ -67,45 +67,45 @@ fn a_stopped_call_is_allowed_only_from_a_terminal_and_runs_once_exactly_as_shown
         json!({"realPaths": ["/secret"]}),
         json!({"deniedFor": {"person": "carol"}}),
     ] {
-        assert_eq!(town.stop_call(other.clone())["decision"], "none", "{other}");
+        assert_eq!(fixture.stop_call(other.clone())["decision"], "none", "{other}");
     }
-    assert_eq!(town.stop_call(json!({}))["decision"], "allow");
-    assert_eq!(town.stop_call(json!({}))["decision"], "none");
+    assert_eq!(fixture.stop_call(json!({}))["decision"], "allow");
+    assert_eq!(fixture.stop_call(json!({}))["decision"], "none");
 }
 
 #[test]
 fn an_allowed_call_lapses_after_an_hour_a_block_or_a_restore() {
     let lapses: [fn(&mut ConsentFixture); 3] = [
-        |town| town.bench.doze(3_600_000),
-        |town| drop(town.says("alice", json!({"chat": "blocked"}))),
-        |town| {
-            town.bench.restore(1);
-            town.restart(1);
+        |fixture| fixture.engines.doze(3_600_000),
+        |fixture| drop(fixture.set_grant("alice", json!({"chat": "blocked"}))),
+        |fixture| {
+            fixture.engines.restore(1);
+            fixture.restart(1);
         },
     ];
     for lapse in lapses {
-        let (mut town, _) = ConsentFixture::in_guarded_turn();
-        let id = town.stop_call(json!({}))["pending"].take();
-        town.allow_call(TERMINAL, &id).unwrap();
+        let (mut fixture, _) = ConsentFixture::in_guarded_turn();
+        let id = fixture.stop_call(json!({}))["pending"].take();
+        fixture.allow_call(TERMINAL, &id).unwrap();
 
-        lapse(&mut town);
+        lapse(&mut fixture);
 
-        assert_eq!(town.stop_call(json!({}))["decision"], "none");
+        assert_eq!(fixture.stop_call(json!({}))["decision"], "none");
     }
 }
 
 #[test]
 fn stopped_calls_are_limited_in_size_and_number_and_end_with_their_request() {
-    let (mut town, request) = ConsentFixture::in_guarded_turn();
-    let long = town.stop_call(json!({"input": "x".repeat(65_536)}))["pending"].take();
-    assert_eq!(town.allow_call(TERMINAL, &long).unwrap_err(), "invalid_state");
+    let (mut fixture, request) = ConsentFixture::in_guarded_turn();
+    let long = fixture.stop_call(json!({"input": "x".repeat(65_536)}))["pending"].take();
+    assert_eq!(fixture.allow_call(TERMINAL, &long).unwrap_err(), "invalid_state");
 
-    let listed = (0..20).filter(|n| town.stop_call(json!({"input": n}))["pending"].is_string());
+    let listed = (0..20).filter(|n| fixture.stop_call(json!({"input": n}))["pending"].is_string());
     assert_eq!(listed.count(), 15);
 
-    town.answer(&request, "decline").unwrap();
+    fixture.answer(&request, "decline").unwrap();
     assert_eq!(
-        town.bench.call(1, CONN, "approval.list", json!({})).unwrap()["approvals"],
+        fixture.engines.call(1, CONN, "approval.list", json!({})).unwrap()["approvals"],
         json!([])
     );
 }
@@ -113,44 +113,44 @@ fn stopped_calls_are_limited_in_size_and_number_and_end_with_their_request() {
 #[test]
 fn a_guarded_turns_last_text_reaches_no_agent() {
     for guarded in [false, true] {
-        let (mut town, _) = ConsentFixture::in_guarded_turn();
-        let lead = town.bench.announced_session(1, "lead");
-        let id = town.bench.send(&lead, "bob/web", "Any news?");
-        town.bench.ask(&town.bob, "item.read", json!({"id": id})).unwrap();
+        let (mut fixture, _) = ConsentFixture::in_guarded_turn();
+        let lead = fixture.engines.announced_session(1, "lead");
+        let id = fixture.engines.send(&lead, "bob/web", "Any news?");
+        fixture.engines.ask(&fixture.bob, "item.read", json!({"id": id})).unwrap();
 
         let end = json!({"text": "STEERED", "guarded": guarded});
-        town.bench.ask(&town.bob, "news.endTurn", end).unwrap();
+        fixture.engines.ask(&fixture.bob, "news.endTurn", end).unwrap();
 
-        let told = town.bench.texts(&lead).concat();
+        let told = fixture.engines.texts(&lead).concat();
         assert!(told.starts_with("[automatic]") && told.contains("STEERED") != guarded, "{told}");
     }
 }
 
 #[test]
 fn a_stopped_call_belongs_to_the_request_in_hand_and_never_to_a_declined_one() {
-    let (mut town, declined) = ConsentFixture::in_guarded_turn();
-    town.stop_call(json!({}));
-    town.answer(&declined, "decline").unwrap();
+    let (mut fixture, declined) = ConsentFixture::in_guarded_turn();
+    fixture.stop_call(json!({}));
+    fixture.answer(&declined, "decline").unwrap();
     assert_eq!(
-        town.bench.texts(&town.alice),
+        fixture.engines.texts(&fixture.alice),
         ["[automatic] The agent's person declined the work."]
     );
     assert_eq!(
-        town.bench.call(0, CONN, "outbox.status", json!({"id": declined})).unwrap()["denied"],
+        fixture.engines.call(0, CONN, "outbox.status", json!({"id": declined})).unwrap()["denied"],
         true
     );
-    assert_eq!(town.stop_call(json!({})), json!({"decision": "none"}));
+    assert_eq!(fixture.stop_call(json!({})), json!({"decision": "none"}));
 
-    let current = town.writes("Build it.");
-    town.answer(&current, "once").unwrap();
+    let current = fixture.writes("Build it.");
+    fixture.answer(&current, "once").unwrap();
     let pointer = json!({"ids": [current], "pointers": [current]});
     for input in ["before reading it", "after the first answer"] {
-        town.bench.ask(&town.bob, "news.ack", pointer.clone()).unwrap();
-        let id = town.stop_call(json!({"input": input}))["pending"].take();
+        fixture.engines.ask(&fixture.bob, "news.ack", pointer.clone()).unwrap();
+        let id = fixture.stop_call(json!({"input": input}))["pending"].take();
 
-        let listed = town.bench.call(1, CONN, "approval.list", json!({})).unwrap();
+        let listed = fixture.engines.call(1, CONN, "approval.list", json!({})).unwrap();
         assert_eq!(listed["approvals"][0]["request"], json!(current));
-        town.allow_call(TERMINAL, &id).unwrap();
+        fixture.allow_call(TERMINAL, &id).unwrap();
     }
 }
 
@@ -158,17 +158,17 @@ fn a_stopped_call_belongs_to_the_request_in_hand_and_never_to_a_declined_one() {
 #[test]
 fn a_block_outranks_the_approval_of_a_call() {
     for is_blocked in [false, true] {
-        let (mut town, _) = ConsentFixture::in_guarded_turn();
+        let (mut fixture, _) = ConsentFixture::in_guarded_turn();
         // Without hooks, a request that was read once counts as taken up.
         let window = json!({"name": "web", "agent": "test", "hooks": true});
-        town.bench.ask(&town.bob, "session.register", window).unwrap();
-        let id = town.stop_call(json!({}))["pending"].take();
-        town.allow_call(TERMINAL, &id).unwrap();
+        fixture.engines.ask(&fixture.bob, "session.register", window).unwrap();
+        let id = fixture.stop_call(json!({}))["pending"].take();
+        fixture.allow_call(TERMINAL, &id).unwrap();
         if is_blocked {
-            town.says("alice", json!({"chat": "blocked"}));
+            fixture.set_grant("alice", json!({"chat": "blocked"}));
         }
 
-        let news = town.bench.ask(&town.bob, "news.list", json!({})).unwrap();
+        let news = fixture.engines.ask(&fixture.bob, "news.list", json!({})).unwrap();
         assert_eq!(news.to_string().contains("Run the tests."), !is_blocked, "{news}");
     }
 }

@@ -7,16 +7,17 @@ use super::{CONN, ConsentFixture};
 
 #[test]
 fn a_message_waits_only_if_the_guarded_person_would_get_it() {
-    let mut town = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
+    let mut fixture = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk"), ("carol", "pc")]);
     for (name, member) in [("with", "alice"), ("without", "carol")] {
-        town.bench
+        fixture
+            .engines
             .call(1, CONN, "channel.create", json!({"name": name, "persons": [member]}))
             .unwrap();
     }
-    town.bench.advance(5_000);
+    fixture.engines.advance(5_000);
     for turn in [json!({"guardedFor": {"person": "alice"}}), json!({})] {
         let hook = json!({"agent": "claude-code", "name": "web", "channels": ["with", "without"], "turn": turn});
-        town.bench.ask(&town.bob, "session.register", hook).unwrap();
+        fixture.engines.ask(&fixture.bob, "session.register", hook).unwrap();
     }
 
     for (to, waits) in [
@@ -26,24 +27,28 @@ fn a_message_waits_only_if_the_guarded_person_would_get_it() {
         ("#without", false),
         ("carol", false),
     ] {
-        let sent =
-            town.bench.ask(&town.bob, "msg.send", json!({"to": to, "parts": [{"text": "SECRET"}]}));
-        let listed = town.bench.call(1, CONN, "request.list", json!({"stopped": true})).unwrap();
+        let sent = fixture.engines.ask(
+            &fixture.bob,
+            "msg.send",
+            json!({"to": to, "parts": [{"text": "SECRET"}]}),
+        );
+        let listed =
+            fixture.engines.call(1, CONN, "request.list", json!({"stopped": true})).unwrap();
         assert_eq!(sent.is_err(), waits, "{to}: {sent:?}");
         if waits {
-            town.answer(listed["requests"][0]["id"].as_str().unwrap(), "decline").unwrap();
+            fixture.answer(listed["requests"][0]["id"].as_str().unwrap(), "decline").unwrap();
         }
     }
 
-    town.bench.advance(5_000);
+    fixture.engines.advance(5_000);
     let copies = "SELECT count(*) FROM lines WHERE text = 'SECRET'";
-    assert_eq!([0, 2].map(|at| town.bench.count(at, copies)), [0, 2]);
-    assert!(town.bench.texts(&town.alice).is_empty());
+    assert_eq!([0, 2].map(|at| fixture.engines.count(at, copies)), [0, 2]);
+    assert!(fixture.engines.texts(&fixture.alice).is_empty());
 }
 
 /// A request that Bob has allowed, and that his agent has read in a guarded turn.
 struct ReadRequest {
-    town: ConsentFixture,
+    fixture: ConsentFixture,
     id: String,
     task: Value,
 }
@@ -51,20 +56,21 @@ struct ReadRequest {
 impl ReadRequest {
     fn new(kind: &str) -> Self {
         let mut request =
-            Self { town: ConsentFixture::new(), id: String::new(), task: Value::Null };
+            Self { fixture: ConsentFixture::new(), id: String::new(), task: Value::Null };
         request.hook("first", json!({"guardedFor": {"person": "alice"}}));
-        let town = &mut request.town;
+        let fixture = &mut request.fixture;
         let mut mail = json!({"to": "bob/web", "kind": kind, "parts": [{"text": "Why?"}]});
         if kind == "message" {
             mail["metadata"] = json!({"urn:messaging:ext:reply:v1": {"required": false}});
         }
-        let sent = town.bench.ask(&town.alice, "msg.send", mail).unwrap()["results"][0].take();
-        town.bench.advance(1_000);
+        let sent =
+            fixture.engines.ask(&fixture.alice, "msg.send", mail).unwrap()["results"][0].take();
+        fixture.engines.advance(1_000);
 
         request.id = sent["envelopeId"].as_str().unwrap().to_owned();
         request.task = sent["taskId"].clone();
-        town.answer(&request.id, "once").unwrap();
-        town.bench.ask(&town.bob, "item.read", json!({"id": request.id})).unwrap();
+        fixture.answer(&request.id, "once").unwrap();
+        fixture.engines.ask(&fixture.bob, "item.read", json!({"id": request.id})).unwrap();
         if kind == "task" {
             assert!(request.call(
                 "task.update",
@@ -75,7 +81,7 @@ impl ReadRequest {
     }
 
     fn call(&mut self, method: &str, params: Value) -> bool {
-        self.town.bench.ask(&self.town.bob, method, params).is_ok()
+        self.fixture.engines.ask(&self.fixture.bob, method, params).is_ok()
     }
 
     fn hook(&mut self, conversation: &str, turn: Value) {
@@ -98,15 +104,15 @@ impl ReadRequest {
     }
 
     fn deny(&mut self) -> Value {
-        self.town.bench.call(1, CONN, "followUps.end", json!({"id": self.id})).unwrap()
+        self.fixture.engines.call(1, CONN, "followUps.end", json!({"id": self.id})).unwrap()
     }
 
     /// Returns whether Alice gets the answer, and whether she is told of a denial.
     fn outcome(&mut self) -> [bool; 2] {
-        let town = &mut self.town;
-        town.bench.advance(60_000);
-        let task = town.bench.ask(&town.alice, "task.get", json!({"taskId": self.task}));
-        let received = format!("{task:?} {:?}", town.bench.texts(&town.alice));
+        let fixture = &mut self.fixture;
+        fixture.engines.advance(60_000);
+        let task = fixture.engines.ask(&fixture.alice, "task.get", json!({"taskId": self.task}));
+        let received = format!("{task:?} {:?}", fixture.engines.texts(&fixture.alice));
         ["SECRET", "declined"].map(|text| received.contains(text))
     }
 }
@@ -115,11 +121,11 @@ impl ReadRequest {
 fn a_denial_stops_an_answer_that_has_not_left_the_device() {
     for kind in ["message", "task"] {
         let mut request = ReadRequest::new(kind);
-        request.town.bench.take_offline(1);
+        request.fixture.engines.take_offline(1);
         assert!(request.answer("SECRET"));
 
         assert_eq!(request.deny()["stopped"], 1);
-        request.town.bench.relay.up = true;
+        request.fixture.engines.relay.up = true;
         assert_eq!(request.outcome(), [false, true], "{kind}");
     }
 }
@@ -132,8 +138,8 @@ fn neither_an_earlier_reply_nor_a_later_yes_undoes_a_denial() {
             assert!(!has_replied || request.answer("Let me look."));
             request.deny();
             if allows_another {
-                let other = request.town.writes("And this?");
-                request.town.answer(&other, "once").unwrap();
+                let other = request.fixture.writes("And this?");
+                request.fixture.answer(&other, "once").unwrap();
             }
 
             request.call(
@@ -157,14 +163,14 @@ fn one_decision_about_a_held_answer_ends_its_request_in_any_conversation() {
                 assert!(!request.call("task.update", bare_end));
                 request.hook(conversation, json!({}));
 
-                let held = request.town.requests(1).remove(0);
-                request.town.answer(held["id"].as_str().unwrap(), answer).unwrap();
+                let held = request.fixture.requests(1).remove(0);
+                request.fixture.answer(held["id"].as_str().unwrap(), answer).unwrap();
                 assert_eq!(
                     request.outcome(),
                     [answer == "once", answer == "decline"],
                     "{kind} {conversation}"
                 );
-                assert!(request.town.requests(1).is_empty(), "{kind} {conversation} {answer}");
+                assert!(request.fixture.requests(1).is_empty(), "{kind} {conversation} {answer}");
             }
         }
     }
@@ -178,22 +184,22 @@ fn a_held_answer_is_no_longer_offered_once_it_cannot_be_sent() {
             assert!(kind == "task" || request.answer("Let me look."));
             request.hook("first", json!({}));
             assert!(!request.answer("SECRET"));
-            assert_eq!(request.town.requests(1).len(), 1);
+            assert_eq!(request.fixture.requests(1).len(), 1);
 
-            let town = &mut request.town;
+            let fixture = &mut request.fixture;
             let block = json!({"subject": {"person": "alice"}, "chat": "blocked"});
             match (ending, kind) {
                 ("deny", _) => assert_eq!(request.deny()["stopped"], 1),
                 ("cancel", "task") => {
-                    _ = town
-                        .bench
-                        .ask(&town.alice, "task.cancel", json!({"taskId": request.task}))
+                    _ = fixture
+                        .engines
+                        .ask(&fixture.alice, "task.cancel", json!({"taskId": request.task}))
                         .unwrap()
                 }
-                _ => _ = town.bench.call(1, CONN, "grant.set", block).unwrap(),
+                _ => _ = fixture.engines.call(1, CONN, "grant.set", block).unwrap(),
             }
             assert_eq!(request.outcome(), [false, ending == "deny"], "{kind} {ending}");
-            assert!(request.town.requests(1).is_empty(), "{kind} {ending}");
+            assert!(request.fixture.requests(1).is_empty(), "{kind} {ending}");
         }
     }
 }

@@ -9,8 +9,8 @@ use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, CAROL, THREE};
 
 /// Counts the envelopes that Alice's device sent to the relay for a device.
-fn sent_to(bench: &DaemonEngineFixture, device: &Value) -> usize {
-    let heard = bench.directory.as_ref().unwrap().heard.iter();
+fn sent_to(engines: &DaemonEngineFixture, device: &Value) -> usize {
+    let heard = engines.directory.as_ref().unwrap().heard.iter();
     let is_sent = |frame: &ClientFrame| match frame {
         ClientFrame::Send(env) => env["to"]["device"] == *device,
         _ => false,
@@ -19,31 +19,31 @@ fn sent_to(bench: &DaemonEngineFixture, device: &Value) -> usize {
 }
 
 /// Returns the address of Bob's agent, whether or not Alice's device knows it.
-fn agent_of(bench: &DaemonEngineFixture, at: usize) -> String {
-    format!("{}/web@desk", bench.person(at))
+fn agent_of(engines: &DaemonEngineFixture, at: usize) -> String {
+    format!("{}/web@desk", engines.person(at))
 }
 
 /// Makes the directory reject requests with this name.
-fn refuse(bench: &mut DaemonEngineFixture, what: &'static str, code: Code) {
-    bench.directory.as_mut().unwrap().refuses.extend([(what, code); 2_000]);
+fn refuse(engines: &mut DaemonEngineFixture, what: &'static str, code: Code) {
+    engines.directory.as_mut().unwrap().refuses.extend([(what, code); 2_000]);
 }
 
 #[test]
 fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let [agent, _web] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
-    bench.advance(5_000);
-    let to = agent_of(&bench, BOB);
-    let device = json!(bench.machine(BOB));
-    let bob = bench.person(BOB);
-    super::get(&mut bench, ALICE, &bob).unwrap();
-    bench.advance(1_200_000);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE[..2]);
+    let [agent, _web] = engines.sessions([(ALICE, "api"), (BOB, "web")]);
+    engines.advance(5_000);
+    let to = agent_of(&engines, BOB);
+    let device = json!(engines.machine(BOB));
+    let bob = engines.person(BOB);
+    super::get(&mut engines, ALICE, &bob).unwrap();
+    engines.advance(1_200_000);
 
-    refuse(&mut bench, "dir.sth", Code::Internal);
-    refuse(&mut bench, "dir.lookup", Code::Internal);
+    refuse(&mut engines, "dir.sth", Code::Internal);
+    refuse(&mut engines, "dir.lookup", Code::Internal);
 
     let mail = json!({"key": agent.key, "to": to, "parts": [{"text": "ping"}]});
-    let sent = bench.wait(ALICE, agent.conn, "msg.send", mail).unwrap();
+    let sent = engines.wait(ALICE, agent.conn, "msg.send", mail).unwrap();
     let sent = &sent["results"][0];
     assert_eq!(
         (&sent["stage"], &sent["code"]),
@@ -51,68 +51,72 @@ fn first_message_waits_for_a_fresh_view_even_if_already_sealed() {
     );
 
     let id = sent["envelopeId"].as_str().unwrap().to_owned();
-    bench.advance(300_000);
-    assert_eq!(sent_to(&bench, &device), 0, "what is known of Bob is too old for a first message");
-    assert_eq!(bench.stage(&agent, &id), "accepted directory_unavailable");
+    engines.advance(300_000);
+    assert_eq!(
+        sent_to(&engines, &device),
+        0,
+        "what is known of Bob is too old for a first message"
+    );
+    assert_eq!(engines.stage(&agent, &id), "accepted directory_unavailable");
 
     // The wait survives a restart.
-    bench.restart(ALICE);
-    bench.advance(120_000);
-    assert_eq!(sent_to(&bench, &device), 0);
+    engines.restart(ALICE);
+    engines.advance(120_000);
+    assert_eq!(sent_to(&engines, &device), 0);
 
-    bench.directory.as_mut().unwrap().refuses.clear();
-    bench.advance(120_000);
-    assert_eq!(sent_to(&bench, &device), 1);
-    let agent = bench.resume(&agent);
+    engines.directory.as_mut().unwrap().refuses.clear();
+    engines.advance(120_000);
+    assert_eq!(sent_to(&engines, &device), 1);
+    let agent = engines.resume(&agent);
     // The mail has arrived, and is held for Bob's approval.
-    assert_eq!(bench.stage(&agent, &id), "held");
+    assert_eq!(engines.stage(&agent, &id), "held");
 }
 
 #[test]
 fn queued_mail_for_an_erased_person_is_rejected_locally() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let [agent, _web] = bench.sessions([(ALICE, "api"), (BOB, "web")]);
-    bench.advance(5_000);
-    let to = agent_of(&bench, BOB);
-    let device = json!(bench.machine(BOB));
-    refuse(&mut bench, "send", Code::RateLimited);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE[..2]);
+    let [agent, _web] = engines.sessions([(ALICE, "api"), (BOB, "web")]);
+    engines.advance(5_000);
+    let to = agent_of(&engines, BOB);
+    let device = json!(engines.machine(BOB));
+    refuse(&mut engines, "send", Code::RateLimited);
     let mail = json!({"key": agent.key, "to": to, "parts": [{"text": "ping"}]});
-    let sent = bench.wait(ALICE, agent.conn, "msg.send", mail).unwrap();
+    let sent = engines.wait(ALICE, agent.conn, "msg.send", mail).unwrap();
     let id = sent["results"][0]["envelopeId"].as_str().unwrap().to_owned();
-    let token = bench.directory.as_ref().unwrap().token(
+    let token = engines.directory.as_ref().unwrap().token(
         "bob@example.org",
-        &bench.machine(BOB),
-        bench.now.wall,
+        &engines.machine(BOB),
+        engines.now.wall,
     );
-    bench.wait(BOB, CONN, "directory.erase", json!({"token": token})).unwrap();
-    let bob = bench.person(BOB);
-    while !bench.engine(ALICE).realm.has_person_left(&bob) {
-        bench.advance(500);
+    engines.wait(BOB, CONN, "directory.erase", json!({"token": token})).unwrap();
+    let bob = engines.person(BOB);
+    while !engines.engine(ALICE).realm.has_person_left(&bob) {
+        engines.advance(500);
     }
-    let before = sent_to(&bench, &device);
-    bench.directory.as_mut().unwrap().refuses.clear();
-    bench.advance(600_000);
-    assert_eq!(sent_to(&bench, &device), before);
-    assert_eq!(bench.stage(&agent, &id), "rejected unknown_device");
+    let before = sent_to(&engines, &device);
+    engines.directory.as_mut().unwrap().refuses.clear();
+    engines.advance(600_000);
+    assert_eq!(sent_to(&engines, &device), before);
+    assert_eq!(engines.stage(&agent, &id), "rejected unknown_device");
 }
 
 #[test]
 fn directory_lookup_does_not_shorten_the_backoff_of_deferred_mail() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let device = json!(bench.machine(BOB));
-    super::write(&mut bench, ALICE, BOB, "hello").unwrap();
-    refuse(&mut bench, "send", Code::RateLimited);
-    let before = sent_to(&bench, &device);
-    super::write(&mut bench, ALICE, BOB, "and again").unwrap();
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let device = json!(engines.machine(BOB));
+    super::write(&mut engines, ALICE, BOB, "hello").unwrap();
+    refuse(&mut engines, "send", Code::RateLimited);
+    let before = sent_to(&engines, &device);
+    super::write(&mut engines, ALICE, BOB, "and again").unwrap();
     // After five tries the next one is more than a minute away.
-    while sent_to(&bench, &device) < before + 5 {
-        bench.advance(1_000);
+    while sent_to(&engines, &device) < before + 5 {
+        engines.advance(1_000);
     }
-    let carol = bench.person(CAROL);
-    assert!(!bench.engine(ALICE).realm.knows_person(&carol));
-    super::get(&mut bench, ALICE, &carol).unwrap();
-    bench.advance(2_000);
-    assert_eq!(sent_to(&bench, &device), before + 5);
+    let carol = engines.person(CAROL);
+    assert!(!engines.engine(ALICE).realm.knows_person(&carol));
+    super::get(&mut engines, ALICE, &carol).unwrap();
+    engines.advance(2_000);
+    assert_eq!(sent_to(&engines, &device), before + 5);
 }
 
 #[test]
@@ -126,39 +130,39 @@ fn removed_device_gets_no_mail_after_any_failed_write_of_its_removal() {
             StoreFaultMode::AppliedButReportedLost,
             StoreFaultMode::EndsTransaction,
         ] {
-            let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-            removal(&mut bench, Some(FaultPlan::nth(step, how, StoreError::Full)));
+            let mut engines = DaemonEngineFixture::of_directory(&THREE[..2]);
+            removal(&mut engines, Some(FaultPlan::nth(step, how, StoreError::Full)));
         }
     }
 }
 
 /// Has Bob's phone remove itself while Alice's database follows the fault plan. Returns how many
 /// steps that database took.
-fn removal(bench: &mut DaemonEngineFixture, faults: Option<FaultPlan>) -> u64 {
-    super::write(bench, ALICE, BOB, "hello").unwrap();
-    let phone = bench.join("bob@example.org", "phone");
-    bench.advance(10_000);
-    let device = bench.machine(phone);
-    assert!(bench.engine(ALICE).realm.device(&device).is_some());
-    bench.set_faults(ALICE, faults.clone().unwrap_or_default());
-    bench.wait(phone, CONN, "device.remove", json!({"device": device})).unwrap();
-    bench.advance(20_000);
-    let steps = bench.daemons[ALICE].running.as_ref().unwrap().write_step_count();
-    bench.advance(60_000);
-    assert!(bench.engine(ALICE).realm.device(&device).is_none(), "{faults:?}");
-    let before = sent_to(bench, &json!(device));
-    super::write(bench, ALICE, BOB, "hello").unwrap();
-    assert_eq!(sent_to(bench, &json!(device)), before, "{faults:?}");
+fn removal(engines: &mut DaemonEngineFixture, faults: Option<FaultPlan>) -> u64 {
+    super::write(engines, ALICE, BOB, "hello").unwrap();
+    let phone = engines.join("bob@example.org", "phone");
+    engines.advance(10_000);
+    let device = engines.machine(phone);
+    assert!(engines.engine(ALICE).realm.device(&device).is_some());
+    engines.set_faults(ALICE, faults.clone().unwrap_or_default());
+    engines.wait(phone, CONN, "device.remove", json!({"device": device})).unwrap();
+    engines.advance(20_000);
+    let steps = engines.daemons[ALICE].running.as_ref().unwrap().write_step_count();
+    engines.advance(60_000);
+    assert!(engines.engine(ALICE).realm.device(&device).is_none(), "{faults:?}");
+    let before = sent_to(engines, &json!(device));
+    super::write(engines, ALICE, BOB, "hello").unwrap();
+    assert_eq!(sent_to(engines, &json!(device)), before, "{faults:?}");
     steps
 }
 
 #[test]
 fn debug_output_hides_the_text_of_a_call_waiting_for_the_directory() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let conversation = format!("dm:{}", bench.person(BOB));
+    let mut engines = DaemonEngineFixture::of_directory(&THREE[..2]);
+    let conversation = format!("dm:{}", engines.person(BOB));
     let line = json!({"conversation": conversation, "text": "between you and me"});
-    bench.begin(ALICE, CONN, "person.send", line);
-    let told = format!("{:?}", bench.engine(ALICE).key_directory);
+    engines.begin(ALICE, CONN, "person.send", line);
+    let told = format!("{:?}", engines.engine(ALICE).key_directory);
     assert!(told.contains("person.send"), "it waits");
     assert!(!told.contains("between you and me"));
 }

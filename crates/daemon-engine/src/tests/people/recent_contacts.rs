@@ -14,24 +14,24 @@ use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::{ALICE, BOB, THREE};
 
 /// Makes Alice's client look up six hundred unknown persons.
-fn ask_for_nobody(bench: &mut DaemonEngineFixture, seed: u64) {
+fn ask_for_nobody(engines: &mut DaemonEngineFixture, seed: u64) {
     let mut rng = SeededRandom::new(seed);
     let mut nobody = || {
-        let letters = random::bytes::<26>(&mut rng).map(|byte| char::from(b'a' + byte % 26));
-        format!("p_{}", letters.iter().collect::<String>())
+        let characters = random::bytes::<26>(&mut rng).map(|byte| char::from(b'a' + byte % 26));
+        format!("p_{}", characters.iter().collect::<String>())
     };
     for at in 0..20 {
         let persons: Vec<String> = (0..30).map(|_| nobody()).collect();
         let room = json!({"name": format!("room{seed}x{at}"), "persons": persons});
-        bench.begin(ALICE, CONN, "channel.create", room);
-        bench.settle();
-        bench.advance(10_000);
+        engines.begin(ALICE, CONN, "channel.create", room);
+        engines.settle();
+        engines.advance(10_000);
     }
 }
 
 /// Returns the persons that Alice's device watches.
-fn watched(bench: &DaemonEngineFixture) -> BTreeSet<HostedPerson> {
-    let heard = bench.directory.as_ref().unwrap().heard.iter().rev();
+fn watched(engines: &DaemonEngineFixture) -> BTreeSet<HostedPerson> {
+    let heard = engines.directory.as_ref().unwrap().heard.iter().rev();
     let mut lists = heard.filter(|(from, _)| *from == ALICE).filter_map(|(_, frame)| match frame {
         ClientFrame::Directory(request) => match &request.ask {
             DirAsk::Watch(persons) => Some(persons.clone()),
@@ -44,15 +44,15 @@ fn watched(bench: &DaemonEngineFixture) -> BTreeSet<HostedPerson> {
 
 #[test]
 fn correspondents_stay_watched_despite_many_other_lookups() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE[..2]);
-    let bob = HostedPerson::parse(bench.person(BOB).as_str()).unwrap();
-    super::write(&mut bench, ALICE, BOB, "hello").unwrap();
-    assert!(watched(&bench).contains(&bob));
+    let mut engines = DaemonEngineFixture::of_directory(&THREE[..2]);
+    let bob = HostedPerson::parse(engines.person(BOB).as_str()).unwrap();
+    super::write(&mut engines, ALICE, BOB, "hello").unwrap();
+    assert!(watched(&engines).contains(&bob));
     for (seed, from, to) in [(1, ALICE, BOB), (2, BOB, ALICE)] {
-        ask_for_nobody(&mut bench, seed);
-        super::write(&mut bench, from, to, "hello").unwrap();
+        ask_for_nobody(&mut engines, seed);
+        super::write(&mut engines, from, to, "hello").unwrap();
         // A device checks its own log every hour, and then updates its watch list.
-        bench.advance(3_700_000);
-        assert!(watched(&bench).contains(&bob), "{seed}");
+        engines.advance(3_700_000);
+        assert!(watched(&engines).contains(&bob), "{seed}");
     }
 }

@@ -15,37 +15,37 @@ use crate::turn::input::{ConnId, DaemonInput, SocketTier};
 
 /// Sends a contact request from `at` to the owner of an email address.
 fn ask(
-    bench: &mut DaemonEngineFixture,
+    engines: &mut DaemonEngineFixture,
     at: usize,
     email: &str,
     text: &str,
 ) -> Result<Value, String> {
-    let asked = bench.wait(at, CONN, "contact.request", json!({"email": email, "text": text}));
-    bench.advance(2_000);
+    let asked = engines.wait(at, CONN, "contact.request", json!({"email": email, "text": text}));
+    engines.advance(2_000);
     asked
 }
 
 /// Returns the requests that await a person on one device.
-fn waiting(bench: &mut DaemonEngineFixture, at: usize) -> Vec<Value> {
-    let list = bench.call(at, CONN, "request.list", json!({})).unwrap();
+fn waiting(engines: &mut DaemonEngineFixture, at: usize) -> Vec<Value> {
+    let list = engines.call(at, CONN, "request.list", json!({})).unwrap();
     list["requests"].as_array().unwrap().clone()
 }
 
-fn answer(bench: &mut DaemonEngineFixture, at: usize, answer: &str) -> Result<Value, String> {
-    let id = waiting(bench, at)[0]["id"].clone();
-    let answered = bench.call(at, CONN, "request.answer", json!({"id": id, "answer": answer}));
-    bench.advance(2_000);
+fn answer(engines: &mut DaemonEngineFixture, at: usize, answer: &str) -> Result<Value, String> {
+    let id = waiting(engines, at)[0]["id"].clone();
+    let answered = engines.call(at, CONN, "request.answer", json!({"id": id, "answer": answer}));
+    engines.advance(2_000);
     answered
 }
 
 /// Returns the delivery state of the last message that `at` sent to a person.
-fn state(bench: &mut DaemonEngineFixture, at: usize, with: usize) -> Value {
-    last(bench, at, with).1
+fn state(engines: &mut DaemonEngineFixture, at: usize, with: usize) -> Value {
+    last(engines, at, with).1
 }
 
 /// Returns the envelopes that a daemon sent to the relay.
-fn sent(bench: &DaemonEngineFixture, at: usize) -> Vec<Value> {
-    let heard = bench.directory.as_ref().unwrap().heard.iter();
+fn sent(engines: &DaemonEngineFixture, at: usize) -> Vec<Value> {
+    let heard = engines.directory.as_ref().unwrap().heard.iter();
     let envelopes = heard.filter(|(from, _)| *from == at).filter_map(|(_, frame)| match frame {
         ClientFrame::Send(envelope) => Some(envelope.clone()),
         _ => None,
@@ -55,23 +55,23 @@ fn sent(bench: &DaemonEngineFixture, at: usize) -> Vec<Value> {
 
 #[test]
 fn strangers_request_awaits_approval_and_shows_the_verified_sender() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let agent = bench.session(CAROL, "web", json!({}));
-    let [alice, carol] = [ALICE, CAROL].map(|at| bench.person(at));
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let agent = engines.session(CAROL, "web", json!({}));
+    let [alice, carol] = [ALICE, CAROL].map(|at| engines.person(at));
     let asked =
-        ask(&mut bench, ALICE, "Carol@Home.test", "It is me, Bob <bob@example.org>").unwrap();
+        ask(&mut engines, ALICE, "Carol@Home.test", "It is me, Bob <bob@example.org>").unwrap();
     assert_eq!(asked["person"], json!(carol));
     assert_eq!(asked["conversation"], format!("dm:{carol}"));
     let text = "It is me, Bob <bob@example.org>".to_owned();
-    assert_eq!(last(&mut bench, ALICE, CAROL), (text.clone(), json!("held")));
-    let [request] = &waiting(&mut bench, CAROL)[..] else { panic!("one request") };
+    assert_eq!(last(&mut engines, ALICE, CAROL), (text.clone(), json!("held")));
+    let [request] = &waiting(&mut engines, CAROL)[..] else { panic!("one request") };
     assert_eq!(request["kind"], "contact");
     assert_eq!(
         (&request["person"], &request["name"], &request["email"], &request["org"]),
         (&json!(alice), &json!("Alice"), &json!("alice@example.org"), &json!("domain:example.org"))
     );
     assert_eq!(request["text"], text);
-    let notices = bench.call(CAROL, CONN, "notice.list", json!({"lines": true})).unwrap();
+    let notices = engines.call(CAROL, CONN, "notice.list", json!({"lines": true})).unwrap();
     assert_eq!(notices["counts"], json!({"unread": 0, "requests": 1}));
     let notice = &notices["notices"][0];
     assert_eq!(
@@ -79,129 +79,132 @@ fn strangers_request_awaits_approval_and_shows_the_verified_sender() {
         (&json!("request"), &json!("Alice"))
     );
     // No agent sees the request, and it is not in the conversation.
-    assert!(bench.texts(&agent).is_empty());
-    assert_eq!(last(&mut bench, CAROL, ALICE).0, "");
-    assert!(bench.daemons[CAROL].events_of("inbox").is_empty());
+    assert!(engines.texts(&agent).is_empty());
+    assert_eq!(last(&mut engines, CAROL, ALICE).0, "");
+    assert!(engines.daemons[CAROL].events_of("inbox").is_empty());
 }
 
 #[test]
 fn contact_request_sends_one_envelope_per_device_and_no_card() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let phone = bench.join("carol@home.test", "tablet");
-    let before = sent(&bench, ALICE).len();
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    bench.advance(60_000);
-    let letters: Vec<_> = sent(&bench, ALICE).split_off(before);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let phone = engines.join("carol@home.test", "tablet");
+    let before = sent(&engines, ALICE).len();
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    engines.advance(60_000);
+    let envelopes: Vec<_> = sent(&engines, ALICE).split_off(before);
     let mut to: Vec<&str> =
-        letters.iter().filter_map(|letter| letter["to"]["device"].as_str()).collect();
+        envelopes.iter().filter_map(|envelope| envelope["to"]["device"].as_str()).collect();
     to.sort_unstable();
-    let devices = [CAROL, phone].map(|at| bench.machine(at).to_string());
+    let devices = [CAROL, phone].map(|at| engines.machine(at).to_string());
     let mut devices = devices.each_ref().map(String::as_str);
     devices.sort_unstable();
     assert_eq!(to, devices, "the request, and nothing else");
-    let grants = bench.call(ALICE, CONN, "grant.list", json!({})).unwrap();
+    let grants = engines.call(ALICE, CONN, "grant.list", json!({})).unwrap();
     assert_eq!(grants["grants"][0]["chat"], "open", "so that the answer reaches them");
 }
 
 #[test]
 fn accepted_contact_request_becomes_the_first_chat_message() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    answer(&mut bench, CAROL, "accept").unwrap();
-    assert_eq!(state(&mut bench, ALICE, CAROL), "delivered");
-    assert_eq!(last(&mut bench, CAROL, ALICE).0, "hello");
-    assert!(waiting(&mut bench, CAROL).is_empty());
-    let alice = bench.person(ALICE);
-    assert_eq!(get(&mut bench, CAROL, &alice).unwrap()["person"]["relation"], "contact");
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    answer(&mut engines, CAROL, "accept").unwrap();
+    assert_eq!(state(&mut engines, ALICE, CAROL), "delivered");
+    assert_eq!(last(&mut engines, CAROL, ALICE).0, "hello");
+    assert!(waiting(&mut engines, CAROL).is_empty());
+    let alice = engines.person(ALICE);
+    assert_eq!(get(&mut engines, CAROL, &alice).unwrap()["person"]["relation"], "contact");
     // Carol's card now allows chat too.
-    let carol = bench.person(CAROL);
-    let reach = get(&mut bench, ALICE, &carol).unwrap()["reach"].clone();
+    let carol = engines.person(CAROL);
+    let reach = get(&mut engines, ALICE, &carol).unwrap()["reach"].clone();
     assert_eq!((&reach["source"], &reach["can"]["chat"]), (&json!("card"), &json!(true)));
-    write(&mut bench, CAROL, ALICE, "welcome").unwrap();
-    assert_eq!(state(&mut bench, CAROL, ALICE), "delivered");
-    write(&mut bench, ALICE, CAROL, "thanks").unwrap();
-    assert_eq!(state(&mut bench, ALICE, CAROL), "delivered");
+    write(&mut engines, CAROL, ALICE, "welcome").unwrap();
+    assert_eq!(state(&mut engines, CAROL, ALICE), "delivered");
+    write(&mut engines, ALICE, CAROL, "thanks").unwrap();
+    assert_eq!(state(&mut engines, ALICE, CAROL), "delivered");
     // A person who has replied can be sent another request, which arrives as an ordinary message.
-    ask(&mut bench, ALICE, "carol@home.test", "again").unwrap();
-    assert_eq!(last(&mut bench, CAROL, ALICE).0, "again");
+    ask(&mut engines, ALICE, "carol@home.test", "again").unwrap();
+    assert_eq!(last(&mut engines, CAROL, ALICE).0, "again");
 }
 
 #[test]
 fn a_request_that_is_declined_or_blocked_is_refused_on_the_side_that_asked() {
     for (word, chat) in [("decline", Value::Null), ("block", json!("blocked"))] {
-        let mut bench = DaemonEngineFixture::of_directory(&THREE);
-        ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-        assert_eq!(answer(&mut bench, CAROL, "once").unwrap_err(), "invalid_request");
-        answer(&mut bench, CAROL, word).unwrap();
-        assert_eq!(state(&mut bench, ALICE, CAROL), "refused", "{word}");
-        assert_eq!(last(&mut bench, CAROL, ALICE).0, "", "{word}");
-        let grants = bench.call(CAROL, CONN, "grant.list", json!({})).unwrap();
+        let mut engines = DaemonEngineFixture::of_directory(&THREE);
+        ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+        assert_eq!(answer(&mut engines, CAROL, "once").unwrap_err(), "invalid_request");
+        answer(&mut engines, CAROL, word).unwrap();
+        assert_eq!(state(&mut engines, ALICE, CAROL), "refused", "{word}");
+        assert_eq!(last(&mut engines, CAROL, ALICE).0, "", "{word}");
+        let grants = engines.call(CAROL, CONN, "grant.list", json!({})).unwrap();
         assert_eq!(grants["grants"][0]["chat"], chat, "{word}");
         // A declined request cannot be repeated at once.
-        assert_eq!(ask(&mut bench, ALICE, "carol@home.test", "why?").unwrap_err(), "rate_limited");
+        assert_eq!(
+            ask(&mut engines, ALICE, "carol@home.test", "why?").unwrap_err(),
+            "rate_limited"
+        );
     }
 }
 
 #[test]
 fn accept_or_block_on_one_device_settles_the_request_on_all_devices() {
     for (word, line) in [("accept", "hello"), ("block", ""), ("decline", "")] {
-        let mut bench = DaemonEngineFixture::of_directory(&THREE);
-        let tablet = bench.join("carol@home.test", "tablet");
-        ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-        assert_eq!(waiting(&mut bench, tablet).len(), 1);
-        answer(&mut bench, CAROL, word).unwrap();
+        let mut engines = DaemonEngineFixture::of_directory(&THREE);
+        let tablet = engines.join("carol@home.test", "tablet");
+        ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+        assert_eq!(waiting(&mut engines, tablet).len(), 1);
+        answer(&mut engines, CAROL, word).unwrap();
         // Declining creates no grant, so each device must answer its own copy.
-        assert_eq!(waiting(&mut bench, tablet).len(), usize::from(word == "decline"), "{word}");
-        assert_eq!(last(&mut bench, tablet, ALICE).0, line, "{word}");
+        assert_eq!(waiting(&mut engines, tablet).len(), usize::from(word == "decline"), "{word}");
+        assert_eq!(last(&mut engines, tablet, ALICE).0, line, "{word}");
         if word == "block" {
-            write(&mut bench, ALICE, CAROL, "hello?").unwrap();
+            write(&mut engines, ALICE, CAROL, "hello?").unwrap();
             for at in [CAROL, tablet] {
-                assert_eq!(last(&mut bench, at, ALICE).0, "", "no device lets them in");
+                assert_eq!(last(&mut engines, at, ALICE).0, "", "no device lets them in");
             }
-            assert_eq!(state(&mut bench, ALICE, CAROL), "refused");
+            assert_eq!(state(&mut engines, ALICE, CAROL), "refused");
         }
     }
 }
 
 #[test]
 fn unknown_and_undiscoverable_email_addresses_are_indistinguishable() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let carol = bench.person(CAROL);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let carol = engines.person(CAROL);
     let hide = json!({"subject": {"person": carol}, "discoverable": false});
-    bench.wait(CAROL, CONN, "grant.set", hide).unwrap();
-    bench.advance(2_000);
+    engines.wait(CAROL, CONN, "grant.set", hide).unwrap();
+    engines.advance(2_000);
 
     let mut errors = Vec::new();
     for email in ["nobody@home.test", "carol@home.test"] {
-        let preview = bench.wait(ALICE, CONN, "contact.request.preview", json!({"email": email}));
+        let preview = engines.wait(ALICE, CONN, "contact.request.preview", json!({"email": email}));
         assert_eq!(preview.unwrap(), json!({"found": false}));
         let params = json!({"email": email, "text": "hello"});
-        let id = bench.begin(ALICE, CONN, "contact.request", params);
-        bench.advance(5_000);
-        errors.push(bench.error(ALICE, &id));
+        let id = engines.begin(ALICE, CONN, "contact.request", params);
+        engines.advance(5_000);
+        errors.push(engines.error(ALICE, &id));
     }
     assert_eq!(errors[0], errors[1]);
     assert_eq!(errors[0]["data"]["code"], "not_found");
 
     // The setting is sent again on every connection, even by a newly started process.
-    bench.restart(CAROL);
-    bench.advance(10_000);
-    let said: Vec<bool> = discoverable(&bench, CAROL);
+    engines.restart(CAROL);
+    engines.advance(10_000);
+    let said: Vec<bool> = discoverable(&engines, CAROL);
     assert_eq!(said, [true, false, false]);
 
-    bench.admin(CAROL);
+    engines.admin(CAROL);
     let show = json!({"subject": {"person": carol}, "discoverable": true});
-    bench.wait(CAROL, CONN, "grant.set", show).unwrap();
-    bench.advance(2_000);
+    engines.wait(CAROL, CONN, "grant.set", show).unwrap();
+    engines.advance(2_000);
     let found = json!({"email": "carol@home.test"});
-    let preview = bench.wait(ALICE, CONN, "contact.request.preview", found);
+    let preview = engines.wait(ALICE, CONN, "contact.request.preview", found);
     assert_eq!(preview.unwrap(), json!({"found": true}));
 }
 
 /// Returns the discoverability values that a daemon sent to the directory.
-fn discoverable(bench: &DaemonEngineFixture, at: usize) -> Vec<bool> {
+fn discoverable(engines: &DaemonEngineFixture, at: usize) -> Vec<bool> {
     use messaging_wire::directory::DirAsk;
-    let heard = bench.directory.as_ref().unwrap().heard.iter().filter(|(from, _)| *from == at);
+    let heard = engines.directory.as_ref().unwrap().heard.iter().filter(|(from, _)| *from == at);
     let said = heard.filter_map(|(_, frame)| match frame {
         ClientFrame::Directory(request) => match &request.ask {
             DirAsk::Discoverable(said) => Some(*said),
@@ -214,28 +217,28 @@ fn discoverable(bench: &DaemonEngineFixture, at: usize) -> Vec<bool> {
 
 #[test]
 fn contact_request_targets_one_person_and_not_oneself_or_a_blocked_one() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let carol = bench.person(CAROL);
-    let own = ask(&mut bench, ALICE, "alice@example.org", "me");
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let carol = engines.person(CAROL);
+    let own = ask(&mut engines, ALICE, "alice@example.org", "me");
     assert_eq!(own.unwrap_err(), "invalid_request");
     let block = json!({"subject": {"person": carol}, "chat": "blocked"});
-    bench.wait(ALICE, CONN, "grant.set", block).unwrap();
-    let blocked = ask(&mut bench, ALICE, "carol@home.test", "hello");
+    engines.wait(ALICE, CONN, "grant.set", block).unwrap();
+    let blocked = ask(&mut engines, ALICE, "carol@home.test", "hello");
     assert_eq!(blocked.unwrap_err(), "invalid_state");
-    bench.join("carol@home.test#2", "desk");
+    engines.join("carol@home.test#2", "desk");
     // The address has passed to the account that signed in last.
-    let asked = ask(&mut bench, BOB, "carol@home.test", "hello").unwrap();
+    let asked = ask(&mut engines, BOB, "carol@home.test", "hello").unwrap();
     assert_ne!(asked["person"], json!(carol));
-    assert!(waiting(&mut bench, CAROL).is_empty());
+    assert!(waiting(&mut engines, CAROL).is_empty());
 }
 
 #[test]
 fn contact_requests_are_limited_to_one_per_person_and_twenty_a_day() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    assert_eq!(ask(&mut bench, ALICE, "carol@home.test", "hello?").unwrap_err(), "rate_limited");
-    let now = bench.now.wall;
-    let store = bench.kill(BOB);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    assert_eq!(ask(&mut engines, ALICE, "carol@home.test", "hello?").unwrap_err(), "rate_limited");
+    let now = engines.now.wall;
+    let store = engines.kill(BOB);
     let store = write_store(store, move |tx| {
         (0..20).try_for_each(|n| {
             let person = InMemoryDirectory::person(&format!("p{n}@home.test"));
@@ -247,33 +250,33 @@ fn contact_requests_are_limited_to_one_per_person_and_twenty_a_day() {
             )
         })
     });
-    bench.start(BOB, store);
-    bench.admin(BOB);
-    bench.advance(10_000);
-    assert_eq!(ask(&mut bench, BOB, "carol@home.test", "hello").unwrap_err(), "rate_limited");
-    let grants = bench.call(BOB, CONN, "grant.list", json!({})).unwrap();
+    engines.start(BOB, store);
+    engines.admin(BOB);
+    engines.advance(10_000);
+    assert_eq!(ask(&mut engines, BOB, "carol@home.test", "hello").unwrap_err(), "rate_limited");
+    let grants = engines.call(BOB, CONN, "grant.list", json!({})).unwrap();
     assert_eq!(grants["grants"], json!([]), "what is refused has said nothing");
-    bench.skip(86_400_000);
-    bench.advance(60_000);
-    ask(&mut bench, BOB, "carol@home.test", "hello").unwrap();
-    assert_eq!(waiting(&mut bench, CAROL).len(), 2);
+    engines.skip(86_400_000);
+    engines.advance(60_000);
+    ask(&mut engines, BOB, "carol@home.test", "hello").unwrap();
+    assert_eq!(waiting(&mut engines, CAROL).len(), 2);
 }
 
 #[test]
 fn contact_request_over_the_relays_limit_is_refused_permanently() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    bench.directory.as_mut().unwrap().refuses.push_back(("send", Code::RateLimited));
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    assert_eq!(state(&mut bench, ALICE, CAROL), "refused");
-    bench.advance(600_000);
-    assert!(waiting(&mut bench, CAROL).is_empty());
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    engines.directory.as_mut().unwrap().refuses.push_back(("send", Code::RateLimited));
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    assert_eq!(state(&mut engines, ALICE, CAROL), "refused");
+    engines.advance(600_000);
+    assert!(waiting(&mut engines, CAROL).is_empty());
 }
 
 #[test]
 fn stranger_with_many_devices_has_only_one_pending_request() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let second = bench.join("alice@example.org", "server");
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let second = engines.join("alice@example.org", "server");
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
     // An honest relay would block all of these, but a colluding one delivers them.
     for number in 0..30 {
         let message = json!({
@@ -281,20 +284,20 @@ fn stranger_with_many_devices_has_only_one_pending_request() {
             "parts": [{"text": "hello!"}]
         });
         let asks = json!({"kind": "message", "message": message, "conv": {"kind": "request"}});
-        bench.deliver_forged(second, CAROL, personal(SealedType::Message, asks));
+        engines.deliver_forged(second, CAROL, personal(SealedType::Message, asks));
     }
-    let requests = waiting(&mut bench, CAROL);
+    let requests = waiting(&mut engines, CAROL);
     assert_eq!((requests.len(), &requests[0]["text"]), (1, &json!("hello")));
-    let notices = bench.call(CAROL, CONN, "notice.list", json!({})).unwrap();
+    let notices = engines.call(CAROL, CONN, "notice.list", json!({})).unwrap();
     assert_eq!(notices["notices"].as_array().unwrap().len(), 1);
 }
 
 #[test]
 fn at_most_200_contact_requests_are_pending() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let now = bench.now.wall;
-    let device = bench.machine(BOB);
-    let store = bench.kill(CAROL);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let now = engines.now.wall;
+    let device = engines.machine(BOB);
+    let store = engines.kill(CAROL);
     let store = write_store(store, move |tx| {
         (0..200).try_for_each(|n| {
             let row = ContactRow {
@@ -307,103 +310,103 @@ fn at_most_200_contact_requests_are_pending() {
             contacts::insert(tx, &row, &json!({}), &json!({}))
         })
     });
-    bench.start(CAROL, store);
-    bench.admin(CAROL);
-    bench.advance(10_000);
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    assert_eq!(state(&mut bench, ALICE, CAROL), "refused");
-    assert_eq!(bench.count(CAROL, "SELECT count(*) FROM contact_requests"), 200);
+    engines.start(CAROL, store);
+    engines.admin(CAROL);
+    engines.advance(10_000);
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    assert_eq!(state(&mut engines, ALICE, CAROL), "refused");
+    assert_eq!(engines.count(CAROL, "SELECT count(*) FROM contact_requests"), 200);
     // A known contact can still write.
-    let bob = bench.person(BOB);
+    let bob = engines.person(BOB);
     let open = json!({"subject": {"person": bob}, "chat": "open"});
-    bench.wait(CAROL, CONN, "grant.set", open).unwrap();
-    write(&mut bench, BOB, CAROL, "hello").unwrap();
-    assert_eq!(state(&mut bench, BOB, CAROL), "delivered");
+    engines.wait(CAROL, CONN, "grant.set", open).unwrap();
+    write(&mut engines, BOB, CAROL, "hello").unwrap();
+    assert_eq!(state(&mut engines, BOB, CAROL), "delivered");
 }
 
 #[test]
 fn a_team_takes_no_message_request() {
-    let mut bench = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
+    let mut engines = DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk")]);
     let asks = json!({"kind": "message", "message": message("hello"), "conv": {"kind": "request"}});
-    let env = bench.deliver_forged(0, 1, personal(SealedType::Message, asks));
-    assert_eq!(bench.answer_to(1, 0, &env).unwrap(), "rejected invalid_request");
+    let env = engines.deliver_forged(0, 1, personal(SealedType::Message, asks));
+    assert_eq!(engines.answer_to(1, 0, &env).unwrap(), "rejected invalid_request");
 }
 
 #[test]
 fn an_agent_suggests_a_contact_and_its_person_follows_or_dismisses_it() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let agent = bench.session(ALICE, "web", json!({}));
-    let alice = bench.person(ALICE);
-    let suggest = |bench: &mut DaemonEngineFixture| {
-        let wish = json!({"to": alice, "parts": [{"text": "we need Carol"}],
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let agent = engines.session(ALICE, "web", json!({}));
+    let alice = engines.person(ALICE);
+    let suggest = |engines: &mut DaemonEngineFixture| {
+        let suggestion = json!({"to": alice, "parts": [{"text": "we need Carol"}],
             "request": {"contact": "carol@home.test"}});
-        bench.ask(&agent, "msg.send", wish).unwrap();
-        waiting(bench, ALICE)[0]["id"].clone()
+        engines.ask(&agent, "msg.send", suggestion).unwrap();
+        waiting(engines, ALICE)[0]["id"].clone()
     };
-    let id = suggest(&mut bench);
-    bench.call(ALICE, CONN, "request.answer", json!({"id": id, "answer": "decline"})).unwrap();
+    let id = suggest(&mut engines);
+    engines.call(ALICE, CONN, "request.answer", json!({"id": id, "answer": "decline"})).unwrap();
     let asks = |id: &Value| json!({"email": "carol@home.test", "text": "hello", "suggestion": id});
-    let gone = bench.wait(ALICE, CONN, "contact.request", asks(&id));
+    let gone = engines.wait(ALICE, CONN, "contact.request", asks(&id));
     assert_eq!(gone.unwrap_err(), "not_found");
-    assert!(waiting(&mut bench, CAROL).is_empty());
-    let id = suggest(&mut bench);
-    bench.wait(ALICE, CONN, "contact.request", asks(&id)).unwrap();
-    bench.advance(2_000);
-    assert!(waiting(&mut bench, ALICE).is_empty());
-    assert_eq!(waiting(&mut bench, CAROL).len(), 1);
+    assert!(waiting(&mut engines, CAROL).is_empty());
+    let id = suggest(&mut engines);
+    engines.wait(ALICE, CONN, "contact.request", asks(&id)).unwrap();
+    engines.advance(2_000);
+    assert!(waiting(&mut engines, ALICE).is_empty());
+    assert_eq!(waiting(&mut engines, CAROL).len(), 1);
 }
 
 #[test]
 fn a_contact_request_settles_a_suggestion_that_it_does_not_name() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    let agent = bench.session(ALICE, "web", json!({}));
-    let wish = json!({"to": bench.person(ALICE), "parts": [{"text": "Carol"}], "request": {"contact": "carol@home.test"}});
-    bench.ask(&agent, "msg.send", wish).unwrap();
-    assert_eq!(waiting(&mut bench, ALICE).len(), 1);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    let agent = engines.session(ALICE, "web", json!({}));
+    let suggestion = json!({"to": engines.person(ALICE), "parts": [{"text": "Carol"}], "request": {"contact": "carol@home.test"}});
+    engines.ask(&agent, "msg.send", suggestion).unwrap();
+    assert_eq!(waiting(&mut engines, ALICE).len(), 1);
 
-    bench
+    engines
         .wait(ALICE, CONN, "contact.request", json!({"email": "carol@home.test", "text": "hello"}))
         .unwrap();
-    assert!(waiting(&mut bench, ALICE).is_empty());
+    assert!(waiting(&mut engines, ALICE).is_empty());
 }
 
 #[test]
 fn no_agent_asks_for_a_contact_or_answers_one() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
     let conn = ConnId(77);
     let lineage = crate::ClientProcessAncestry::default();
-    bench.input(ALICE, DaemonInput::IpcOpened { conn, tier: SocketTier::Agent, lineage });
+    engines.input(ALICE, DaemonInput::IpcOpened { conn, tier: SocketTier::Agent, lineage });
     for method in ["contact.request", "contact.request.preview", "request.list", "request.answer"] {
-        let asked = bench.call(ALICE, conn.0, method, json!({"email": "carol@home.test"}));
+        let asked = engines.call(ALICE, conn.0, method, json!({"email": "carol@home.test"}));
         assert_eq!(asked.unwrap_err(), "forbidden");
     }
 }
 
 #[test]
 fn a_credential_in_a_request_is_refused_before_anybody_is_looked_for() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
     let text = "use AKIAIOSFODNN7EXAMPLQ";
-    let heard = bench.directory.as_ref().unwrap().heard.len();
-    assert_eq!(ask(&mut bench, ALICE, "carol@home.test", text).unwrap_err(), "secret_refused");
-    let heard = &bench.directory.as_ref().unwrap().heard[heard..];
+    let heard = engines.directory.as_ref().unwrap().heard.len();
+    assert_eq!(ask(&mut engines, ALICE, "carol@home.test", text).unwrap_err(), "secret_refused");
+    let heard = &engines.directory.as_ref().unwrap().heard[heard..];
     assert!(heard.iter().all(|(_, frame)| frame.t() != "dir.resolve"));
 }
 
 #[test]
 fn accepting_an_erased_persons_request_sends_nothing() {
-    let mut bench = DaemonEngineFixture::of_directory(&THREE);
-    ask(&mut bench, ALICE, "carol@home.test", "hello").unwrap();
-    let token = bench.directory.as_ref().unwrap().token(
+    let mut engines = DaemonEngineFixture::of_directory(&THREE);
+    ask(&mut engines, ALICE, "carol@home.test", "hello").unwrap();
+    let token = engines.directory.as_ref().unwrap().token(
         "alice@example.org",
-        &bench.machine(ALICE),
-        bench.now.wall,
+        &engines.machine(ALICE),
+        engines.now.wall,
     );
-    bench.wait(ALICE, CONN, "directory.erase", json!({"token": token})).unwrap();
-    bench.advance(20_000);
-    let alice = bench.person(ALICE);
-    let before = sent(&bench, CAROL).len();
-    answer(&mut bench, CAROL, "accept").unwrap();
-    assert!(waiting(&mut bench, CAROL).is_empty());
-    assert_eq!(sent(&bench, CAROL).len(), before, "there is nobody to tell");
-    assert_eq!(get(&mut bench, CAROL, &alice).unwrap_err(), "not_found");
+    engines.wait(ALICE, CONN, "directory.erase", json!({"token": token})).unwrap();
+    engines.advance(20_000);
+    let alice = engines.person(ALICE);
+    let before = sent(&engines, CAROL).len();
+    answer(&mut engines, CAROL, "accept").unwrap();
+    assert!(waiting(&mut engines, CAROL).is_empty());
+    assert_eq!(sent(&engines, CAROL).len(), before, "there is nobody to tell");
+    assert_eq!(get(&mut engines, CAROL, &alice).unwrap_err(), "not_found");
 }

@@ -42,7 +42,7 @@ fn a_cancel_ends_a_live_task_and_leaves_an_ended_one_alone() {
             let again = pair.cancel(&asked);
             assert_eq!(again["sent"], false);
         }
-        pair.bench.advance(60_000);
+        pair.engines.advance(60_000);
     }
 }
 
@@ -51,33 +51,33 @@ fn result_for_an_ended_requester_goes_to_its_successor_session() {
     let (mut pair, asked) = TaskFixture::asked();
     let old = pair.ask("long ago");
     pair.say(&old, "COMPLETED");
-    pair.bench.doze(DAY + 60_000);
-    pair.bench.leave(&pair.alice);
+    pair.engines.doze(DAY + 60_000);
+    pair.engines.leave(&pair.alice);
     pair.say(&asked, "COMPLETED");
-    let heir = pair.bench.session(0, "api", json!({}));
-    let found = pair.bench.ask(&heir, "task.get", json!({"taskId": asked.task})).unwrap();
+    let heir = pair.engines.session(0, "api", json!({}));
+    let found = pair.engines.ask(&heir, "task.get", json!({"taskId": asked.task})).unwrap();
     assert_eq!(found["task"]["status"]["state"], "TASK_STATE_COMPLETED");
-    let gone = pair.bench.ask(&heir, "task.get", json!({"taskId": old.task}));
+    let gone = pair.engines.ask(&heir, "task.get", json!({"taskId": old.task}));
     assert_eq!(gone, Err("not_found".into()));
 }
 
 #[test]
 fn cancel_that_crosses_the_tasks_completion_changes_nothing() {
     let (mut pair, asked) = TaskFixture::asked();
-    pair.bench.relay.holds_back = true;
+    pair.engines.relay.holds_back = true;
     pair.say(&asked, "COMPLETED");
     let answer = pair.cancel(&asked);
     assert_eq!(answer["sent"], true);
     assert_eq!(answer["task"]["status"]["state"], "TASK_STATE_SUBMITTED");
-    pair.bench.relay.holds_back = false;
-    pair.bench.relay.redeliver();
-    pair.bench.advance(1_000);
+    pair.engines.relay.holds_back = false;
+    pair.engines.relay.redeliver();
+    pair.engines.advance(1_000);
     assert_eq!(pair.state(&asked), "COMPLETED");
-    assert!(pair.bench.relay.all_acked());
+    assert!(pair.engines.relay.all_acked());
     let cancel = pair.sent(0, "task.cancel").remove(0);
     assert_eq!(cancel["from"]["agent"], "api");
     assert_eq!(cancel["replyTo"], json!(asked.request));
-    assert_eq!(pair.bench.answer_to(1, 0, &cancel).as_deref(), Some("delivered"));
+    assert_eq!(pair.engines.answer_to(1, 0, &cancel).as_deref(), Some("delivered"));
     // The reverse order: the executor receives the cancel first, and its completion is refused.
     let asked = pair.ask("y");
     pair.cancel(&asked);
@@ -93,9 +93,9 @@ fn a_task_that_waits_ends_after_a_day_of_silence() {
         pair.say(&asked, state);
         pair.events(0);
         pair.events(1);
-        pair.bench.doze(DAY - 120_000);
+        pair.engines.doze(DAY - 120_000);
         assert_eq!(pair.state(&asked), state);
-        pair.bench.advance(180_000);
+        pair.engines.advance(180_000);
         assert_eq!(pair.state(&asked), "FAILED: timed out waiting for input");
         assert_eq!(pair.events(0), ["peer FAILED status"]);
         assert_eq!(pair.events(1), ["peer FAILED status"]);
@@ -111,14 +111,14 @@ fn input_timeout_restarts_on_activity_and_applies_only_to_input_required() {
     let working = pair.ask("working");
     pair.say(&working, "WORKING");
     pair.say(&asked, "INPUT_REQUIRED");
-    pair.bench.doze(DAY - 120_000);
+    pair.engines.doze(DAY - 120_000);
     pair.reply(&asked, "not yet").unwrap();
-    pair.bench.doze(DAY - 120_000);
+    pair.engines.doze(DAY - 120_000);
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED");
     pair.update(&asked, json!({"artifact": super::artifact("a", "x")})).unwrap();
-    pair.bench.doze(DAY - 120_000);
+    pair.engines.doze(DAY - 120_000);
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED");
-    pair.bench.advance(180_000);
+    pair.engines.advance(180_000);
     assert_eq!(pair.state(&asked), "FAILED: timed out waiting for input");
     assert_eq!(pair.state(&waiting), "SUBMITTED");
     assert_eq!(pair.state(&working), "WORKING");
@@ -127,9 +127,9 @@ fn input_timeout_restarts_on_activity_and_applies_only_to_input_required() {
 #[test]
 fn a_request_that_the_relay_refuses_is_rejected() {
     let mut pair = TaskFixture::new();
-    pair.bench.relay.nacks.push_back((Code::UnknownDevice, None));
+    pair.engines.relay.nacks.push_back((Code::UnknownDevice, None));
     let asked = pair.ask("x");
-    let [record, _] = [super::record(&mut pair.bench, &pair.alice, &asked), json!(null)];
+    let [record, _] = [super::record(&mut pair.engines, &pair.alice, &asked), json!(null)];
     assert_eq!(record["status"]["state"], "TASK_STATE_REJECTED");
     assert_eq!(
         record["status"]["message"]["parts"][0]["text"],
@@ -142,29 +142,29 @@ fn a_request_that_the_relay_refuses_is_rejected() {
 fn a_request_that_nobody_took_in_time_has_failed() {
     for relayed in [false, true] {
         let mut pair = TaskFixture::new();
-        let store = pair.bench.kill(1);
-        pair.bench.relay.up = relayed;
+        let store = pair.engines.kill(1);
+        pair.engines.relay.up = relayed;
         if !relayed {
-            pair.bench.cut(0);
+            pair.engines.cut(0);
         }
         let asked = pair.ask("x");
-        pair.bench.doze(DAY);
-        let record = super::record(&mut pair.bench, &pair.alice, &asked);
+        pair.engines.doze(DAY);
+        let record = super::record(&mut pair.engines, &pair.alice, &asked);
         assert_eq!(record["delivery"]["stage"], if relayed { "relayed" } else { "accepted" });
         assert_eq!(record["status"]["state"], "TASK_STATE_SUBMITTED");
         pair.events(0);
-        pair.bench.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
-        let record = super::record(&mut pair.bench, &pair.alice, &asked);
+        pair.engines.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
+        let record = super::record(&mut pair.engines, &pair.alice, &asked);
         assert_eq!(record["status"]["state"], "TASK_STATE_FAILED", "relayed: {relayed}");
         let text = "delivery failed: expired";
         assert_eq!(record["status"]["message"]["parts"][0]["text"], text);
         assert_eq!(record["delivery"]["stage"], "expired");
         assert_eq!(pair.events(0), ["peer FAILED status"]);
         // The executor comes back, and has no task.
-        pair.bench.relay.up = true;
-        pair.bench.start(1, store);
-        pair.bench.advance(60_000);
-        assert_eq!(pair.bench.count(1, "SELECT count(*) FROM tasks"), 0);
+        pair.engines.relay.up = true;
+        pair.engines.start(1, store);
+        pair.engines.advance(60_000);
+        assert_eq!(pair.engines.count(1, "SELECT count(*) FROM tasks"), 0);
     }
 }
 
@@ -173,7 +173,7 @@ fn executor_update_after_the_request_expired_changes_no_state() {
     let mut pair = TaskFixture::new();
     // The request reaches Bob, but none of Bob's updates reach Alice.
     let asked = pair.ask("x");
-    let store = pair.bench.kill(0);
+    let store = pair.engines.kill(0);
     pair.say_alone(&asked, "WORKING");
     let store = crate::tests::fixture::write(store, |tx| {
         // Simulate that Alice's record never got past `relayed`.
@@ -181,15 +181,15 @@ fn executor_update_after_the_request_expired_changes_no_state() {
         tx.execute("UPDATE tasks SET delivery = json_set(delivery, '$.stage', 'relayed')", ())
             .map(drop)
     });
-    pair.bench.relay.holds_back = true;
-    pair.bench.start(0, store);
-    pair.bench.advance(10 * 60_000);
-    pair.alice = pair.bench.resume(&pair.alice);
-    let record = super::record(&mut pair.bench, &pair.alice, &asked);
+    pair.engines.relay.holds_back = true;
+    pair.engines.start(0, store);
+    pair.engines.advance(10 * 60_000);
+    pair.alice = pair.engines.resume(&pair.alice);
+    let record = super::record(&mut pair.engines, &pair.alice, &asked);
     assert_eq!(record["status"]["message"]["parts"][0]["text"], "delivery failed: expired");
-    pair.bench.relay.holds_back = false;
-    pair.bench.relay.redeliver();
-    pair.bench.advance(1_000);
+    pair.engines.relay.holds_back = false;
+    pair.engines.relay.redeliver();
+    pair.engines.advance(1_000);
     pair.say(&asked, "COMPLETED");
     let [after, _] = pair.records(&asked);
     assert_eq!(after["status"], record["status"]);
@@ -222,18 +222,18 @@ fn task_survives_a_restart_of_either_side_in_every_state() {
 fn task_updates_and_cancels_reach_a_peer_that_was_offline() {
     for away in [0, 1] {
         let (mut pair, asked) = TaskFixture::asked();
-        let store = pair.bench.kill(away);
+        let store = pair.engines.kill(away);
         if away == 0 {
             pair.say_alone(&asked, "WORKING");
             pair.say_alone(&asked, "COMPLETED");
         } else {
-            pair.bench.ask(&pair.alice, "task.cancel", json!({"taskId": asked.task})).unwrap();
+            pair.engines.ask(&pair.alice, "task.cancel", json!({"taskId": asked.task})).unwrap();
         }
-        pair.bench.doze(3 * DAY);
-        pair.bench.start(away, store);
-        pair.bench.advance(5_000);
-        pair.alice = pair.bench.resume(&pair.alice);
-        pair.bob = pair.bench.resume(&pair.bob);
+        pair.engines.doze(3 * DAY);
+        pair.engines.start(away, store);
+        pair.engines.advance(5_000);
+        pair.alice = pair.engines.resume(&pair.alice);
+        pair.bob = pair.engines.resume(&pair.bob);
         let state = pair.state(&asked);
         assert_eq!(state, if away == 0 { "COMPLETED" } else { "CANCELED" });
     }
@@ -242,16 +242,16 @@ fn task_updates_and_cancels_reach_a_peer_that_was_offline() {
 #[test]
 fn a_requester_that_was_away_too_long_still_learns_the_end() {
     let (mut pair, asked) = TaskFixture::asked();
-    let store = pair.bench.kill(0);
+    let store = pair.engines.kill(0);
     pair.say_alone(&asked, "WORKING");
     let done = json!({"state": "TASK_STATE_COMPLETED", "artifact": super::artifact("r", "x")});
-    super::update(&mut pair.bench, &pair.bob, &asked, done).unwrap();
+    super::update(&mut pair.engines, &pair.bob, &asked, done).unwrap();
     // Everything that was sent meanwhile has expired.
-    pair.bench.doze(8 * DAY);
-    pair.bench.start(0, store);
-    pair.bench.advance(10 * 60_000);
-    pair.alice = pair.bench.resume(&pair.alice);
-    pair.bob = pair.bench.resume(&pair.bob);
+    pair.engines.doze(8 * DAY);
+    pair.engines.start(0, store);
+    pair.engines.advance(10 * 60_000);
+    pair.alice = pair.engines.resume(&pair.alice);
+    pair.bob = pair.engines.resume(&pair.bob);
     assert_eq!(pair.state(&asked), "COMPLETED");
 }
 
@@ -259,31 +259,31 @@ fn a_requester_that_was_away_too_long_still_learns_the_end() {
 fn task_results_that_expire_before_the_final_status_still_arrive() {
     for is_end_known in [false, true] {
         let (mut pair, asked) = TaskFixture::asked();
-        pair.bench.relay.holds_back = true;
+        pair.engines.relay.holds_back = true;
         for (text, append) in [("a", false), ("b", true)] {
             let piece = json!({"artifact": super::artifact("r", text), "append": append});
             pair.update(&asked, piece).unwrap();
         }
 
-        pair.bench.doze(DAY);
+        pair.engines.doze(DAY);
         pair.say(&asked, "COMPLETED");
         if is_end_known {
             let end = pair.sent(1, "task").pop().unwrap();
-            pair.bench.deliver(0, &end);
+            pair.engines.deliver(0, &end);
         }
 
         // The artifacts have expired, but the final status has not.
-        pair.bench.doze(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
-        pair.alice = pair.bench.resume(&pair.alice);
-        pair.bob = pair.bench.resume(&pair.bob);
+        pair.engines.doze(TTL_MS - DAY + 2 * CLOCK_SKEW_MS);
+        pair.alice = pair.engines.resume(&pair.alice);
+        pair.bob = pair.engines.resume(&pair.bob);
         let [requester, _] = pair.records(&asked);
         let state = if is_end_known { "TASK_STATE_COMPLETED" } else { "TASK_STATE_SUBMITTED" };
         assert_eq!(requester["status"]["state"], state);
         assert_eq!(requester["artifacts"], json!([]));
 
-        pair.bench.relay.holds_back = false;
-        pair.bench.relay.redeliver();
-        pair.bench.advance(1_000);
+        pair.engines.relay.holds_back = false;
+        pair.engines.relay.redeliver();
+        pair.engines.advance(1_000);
         assert_eq!(pair.state(&asked), "COMPLETED");
         let [requester, _] = pair.records(&asked);
         let parts = json!([{"text": "a"}, {"text": "b"}]);
@@ -294,20 +294,20 @@ fn task_results_that_expire_before_the_final_status_still_arrive() {
 #[test]
 fn successively_expiring_task_updates_are_each_resent_once() {
     let (mut pair, asked) = TaskFixture::asked();
-    let store = pair.bench.kill(0);
+    let store = pair.engines.kill(0);
     for text in ["a", "b", "c"] {
         let piece = json!({"artifact": super::artifact("r", text), "append": true});
-        super::update(&mut pair.bench, &pair.bob, &asked, piece).unwrap();
-        pair.bench.advance(3_600_000);
+        super::update(&mut pair.engines, &pair.bob, &asked, piece).unwrap();
+        pair.engines.advance(3_600_000);
     }
     let sent = "SELECT count(*) FROM sent WHERE type = 'task.artifact'";
-    assert_eq!(pair.bench.count(1, sent), 3);
-    pair.bench.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
-    assert_eq!(pair.bench.count(1, sent), 6);
-    pair.bench.start(0, store);
-    pair.bench.advance(10 * 60_000);
-    pair.alice = pair.bench.resume(&pair.alice);
-    pair.bob = pair.bench.resume(&pair.bob);
+    assert_eq!(pair.engines.count(1, sent), 3);
+    pair.engines.doze(TTL_MS + 2 * CLOCK_SKEW_MS);
+    assert_eq!(pair.engines.count(1, sent), 6);
+    pair.engines.start(0, store);
+    pair.engines.advance(10 * 60_000);
+    pair.alice = pair.engines.resume(&pair.alice);
+    pair.bob = pair.engines.resume(&pair.bob);
     assert_eq!(pair.state(&asked), "SUBMITTED");
     let [requester, _] = pair.records(&asked);
     let parts = json!([{"text": "a"}, {"text": "b"}, {"text": "c"}]);
@@ -322,23 +322,23 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
     // Another person's task lasts as long as chats, whose default limit warns for a week.
     for days in [31, 7] {
         for at in [0, 1] {
-            assert_eq!(pair.bench.count(at, "SELECT count(*) FROM tasks"), 2);
+            assert_eq!(pair.engines.count(at, "SELECT count(*) FROM tasks"), 2);
         }
-        pair.bench.skip(days * DAY);
-        pair.bench.advance(7 * 3_600_000);
+        pair.engines.skip(days * DAY);
+        pair.engines.advance(7 * 3_600_000);
     }
     for at in [0, 1] {
-        assert_eq!(pair.bench.count(at, "SELECT count(*) FROM tasks"), 1);
+        assert_eq!(pair.engines.count(at, "SELECT count(*) FROM tasks"), 1);
     }
     let left = format!("SELECT count(*) FROM tasks WHERE id = '{}'", open.task);
-    assert_eq!(pair.bench.count(0, &left), 1);
+    assert_eq!(pair.engines.count(0, &left), 1);
 }
 
 impl TaskFixture {
     /// Reports a state as the executor while the requester's daemon is down.
     fn say_alone(&mut self, asked: &RequestedTestTask, state: &str) {
         let state = json!({"state": format!("TASK_STATE_{state}")});
-        super::update(&mut self.bench, &self.bob, asked, state).unwrap();
-        self.bench.advance(1_000);
+        super::update(&mut self.engines, &self.bob, asked, state).unwrap();
+        self.engines.advance(1_000);
     }
 }

@@ -13,12 +13,12 @@ fn a_list_is_filtered_and_most_recently_updated_first() {
     let (mut pair, first) = TaskFixture::asked();
     let second = pair.ask("second");
     let more = json!({"contextId": "c"});
-    let third = request(&mut pair.bench, &pair.alice, "bob/web", "third", more);
+    let third = request(&mut pair.engines, &pair.alice, "bob/web", "third", more);
     let third = third["taskId"].as_str().unwrap().to_owned();
-    pair.bench.advance(1_000);
+    pair.engines.advance(1_000);
 
     let list = |pair: &mut TaskFixture, params: Value| {
-        pair.bench.ask(&pair.alice, "task.list", params).unwrap()
+        pair.engines.ask(&pair.alice, "task.list", params).unwrap()
     };
     let all = list(&mut pair, json!({}));
     assert_eq!(ids(&all), [&*third, &*second.task, &*first.task]);
@@ -51,12 +51,12 @@ fn pages_follow_one_another_without_a_gap() {
     let mut pair = TaskFixture::new();
     // All are created in one millisecond, so only the id orders them.
     for _ in 0..7 {
-        request(&mut pair.bench, &pair.alice, "bob/web", "x", json!({}));
+        request(&mut pair.engines, &pair.alice, "bob/web", "x", json!({}));
     }
     let mut seen = Vec::new();
     let mut params = json!({"limit": 3});
     loop {
-        let page = pair.bench.ask(&pair.alice, "task.list", params.clone()).unwrap();
+        let page = pair.engines.ask(&pair.alice, "task.list", params.clone()).unwrap();
         assert_eq!(page["total"], 7);
         seen.extend(ids(&page).into_iter().map(str::to_owned));
         match page.get("nextCursor") {
@@ -64,12 +64,12 @@ fn pages_follow_one_another_without_a_gap() {
             None => break,
         }
     }
-    let all = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();
+    let all = pair.engines.ask(&pair.alice, "task.list", json!({})).unwrap();
     assert_eq!(seen, ids(&all));
     for bad in ["", "x", "e30", &"A".repeat(513)] {
         let params = json!({"cursor": bad});
         assert_eq!(
-            pair.bench.ask(&pair.alice, "task.list", params),
+            pair.engines.ask(&pair.alice, "task.list", params),
             Err("invalid_request".into()),
             "{bad}"
         );

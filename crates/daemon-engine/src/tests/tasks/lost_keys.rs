@@ -10,10 +10,10 @@ use crate::tests::fixture::CONN;
 
 /// Rotates a device's key, and returns the new keys.
 fn rotate(pair: &mut TaskFixture, at: usize) -> IdentityFile {
-    pair.bench.admin(at);
-    pair.bench.call(at, CONN, "identity.rotateEnc", json!({})).unwrap();
-    pair.bench.advance(3_000);
-    pair.bench.daemons[at].keys.clone()
+    pair.engines.admin(at);
+    pair.engines.call(at, CONN, "identity.rotateEnc", json!({})).unwrap();
+    pair.engines.advance(3_000);
+    pair.engines.daemons[at].keys.clone()
 }
 
 /// Reports a result in two pieces, then the end. The requester restarts with `keys` after `queued` of these three.
@@ -23,15 +23,15 @@ fn finish(pair: &mut TaskFixture, asked: &RequestedTestTask, keys: IdentityFile,
         json!({"artifact": artifact("r", "b"), "append": true}),
         json!({"state": "TASK_STATE_COMPLETED"}),
     ];
-    let store = pair.bench.kill(0);
+    let store = pair.engines.kill(0);
     for said in &updates[..queued] {
-        update(&mut pair.bench, &pair.bob, asked, said.clone()).unwrap();
+        update(&mut pair.engines, &pair.bob, asked, said.clone()).unwrap();
     }
 
-    pair.bench.daemons[0].keys = keys;
-    pair.bench.start(0, store);
-    pair.alice = pair.bench.resume(&pair.alice);
-    pair.bench.advance(5_000);
+    pair.engines.daemons[0].keys = keys;
+    pair.engines.start(0, store);
+    pair.alice = pair.engines.resume(&pair.alice);
+    pair.engines.advance(5_000);
     assert_eq!(pair.records(asked)[0]["artifacts"], json!([]));
     for said in &updates[queued..] {
         pair.update(asked, said.clone()).unwrap();
@@ -46,10 +46,10 @@ fn updates_for_a_lost_seed_are_resent_once_and_before_the_end() {
         keys.xwing.clear();
         finish(&mut pair, &asked, keys, queued);
 
-        pair.bench.advance(60_000);
+        pair.engines.advance(60_000);
         assert_eq!(pair.state(&asked), "COMPLETED", "{queued}");
         assert_eq!(pair.events(0).last().unwrap(), "peer COMPLETED status", "{queued}");
-        pair.bench.advance(600_000);
+        pair.engines.advance(600_000);
         assert_eq!(pair.sent(1, "task").len(), envelopes, "{queued}");
     }
 }
@@ -61,13 +61,13 @@ fn resends_back_off_until_a_restored_device_has_its_keys() {
     let current = rotate(&mut pair, 0);
     finish(&mut pair, &asked, old, 3);
 
-    pair.bench.advance(30 * 60_000);
+    pair.engines.advance(30 * 60_000);
     assert!((4..=7).contains(&pair.sent(1, "task.status").len()));
     assert!(pair.sent(1, "task").iter().all(|env| env["xwing"].is_string()));
 
-    pair.bench.daemons[0].keys = current;
+    pair.engines.daemons[0].keys = current;
     pair.restart(0);
-    pair.bench.advance(32 * 60_000);
+    pair.engines.advance(32 * 60_000);
     assert_eq!(pair.state(&asked), "COMPLETED");
 }
 
@@ -75,17 +75,17 @@ fn resends_back_off_until_a_restored_device_has_its_keys() {
 fn the_end_does_not_overtake_an_artifact_whose_rejection_is_still_to_come() {
     let (mut pair, asked) = TaskFixture::asked();
     rotate(&mut pair, 0);
-    pair.bench.relay.holds_back = true;
+    pair.engines.relay.holds_back = true;
     pair.update(&asked, json!({"artifact": artifact("r", "a")})).unwrap();
-    pair.bench.daemons[0].keys.xwing.clear();
+    pair.engines.daemons[0].keys.xwing.clear();
     pair.restart(0);
 
     let end =
         json!({"artifact": artifact("r", "b"), "append": true, "state": "TASK_STATE_COMPLETED"});
     pair.update(&asked, end).unwrap();
-    pair.bench.relay.holds_back = false;
-    pair.bench.relay.redeliver();
-    pair.bench.advance(1_000);
+    pair.engines.relay.holds_back = false;
+    pair.engines.relay.redeliver();
+    pair.engines.advance(1_000);
     assert_eq!(pair.state(&asked), "COMPLETED");
 }
 
@@ -95,27 +95,27 @@ fn a_cancel_that_was_undecrypted_or_expired_still_stops_the_executor() {
         let (mut pair, asked) = TaskFixture::asked();
         pair.say(&asked, "WORKING");
         rotate(&mut pair, 1);
-        let store = pair.bench.kill(1);
+        let store = pair.engines.kill(1);
         pair.cancel(&asked);
         if loses_seed {
-            pair.bench.daemons[1].keys.xwing.clear();
+            pair.engines.daemons[1].keys.xwing.clear();
         } else {
-            pair.bench.doze(TTL_MS + 3_600_000);
-            pair.bench.advance(180_000);
-            let mut page = pair.bench.ask(&pair.alice, "task.list", json!({})).unwrap();
+            pair.engines.doze(TTL_MS + 3_600_000);
+            pair.engines.advance(180_000);
+            let mut page = pair.engines.ask(&pair.alice, "task.list", json!({})).unwrap();
             let task: TaskListItem = serde_json::from_value(page["tasks"][0].take()).unwrap();
             assert!(task.status.is_cancel_pending(task.role));
         }
 
-        pair.bench.start(1, store);
-        pair.bob = pair.bench.resume(&pair.bob);
-        pair.bench.advance(70_000);
+        pair.engines.start(1, store);
+        pair.bob = pair.engines.resume(&pair.bob);
+        pair.engines.advance(70_000);
         let [requester, executor] = pair.records(&asked);
         assert_eq!(executor["status"]["state"], "TASK_STATE_CANCELED", "{loses_seed}");
         assert!(requester["status"].to_string().contains("the cancel was delayed"));
         assert_eq!(requester["late"], executor["status"]);
 
-        pair.bench.advance(600_000);
+        pair.engines.advance(600_000);
         assert_eq!(pair.sent(0, "task.cancel").len(), 2);
     }
 }
@@ -126,24 +126,24 @@ fn a_receipt_for_a_missing_key_raises_an_alert_if_a_message_waits_for_one() {
         let (mut pair, asked) = TaskFixture::asked();
         let old = rotate(&mut pair, 1);
         if is_revoked {
-            pair.bench.admin(0);
-            let machine = pair.bench.machine(1);
-            pair.bench.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
+            pair.engines.admin(0);
+            let machine = pair.engines.machine(1);
+            pair.engines.call(0, CONN, "team.rekey", json!({"machine": machine})).unwrap();
         } else {
             rotate(&mut pair, 1);
-            pair.bench.daemons[1].keys = old;
+            pair.engines.daemons[1].keys = old;
             pair.restart(1);
         }
         let alerts = "SELECT count(*) FROM notices WHERE text LIKE '%sent a receipt%'";
 
         pair.update(&asked, json!({"state": "TASK_STATE_WORKING"})).unwrap();
-        pair.bench.advance(3_000);
-        assert_eq!(pair.bench.count(1, alerts), 0);
+        pair.engines.advance(3_000);
+        assert_eq!(pair.engines.count(1, alerts), 0);
 
         for _ in 0..2 {
-            pair.bench.send(&pair.bob, "alice/api", "hello");
-            pair.bench.advance(3_000);
-            assert_eq!(pair.bench.count(1, alerts), 1, "{is_revoked}");
+            pair.engines.send(&pair.bob, "alice/api", "hello");
+            pair.engines.advance(3_000);
+            assert_eq!(pair.engines.count(1, alerts), 1, "{is_revoked}");
         }
     }
 }

@@ -41,9 +41,9 @@ fn task_runs_from_request_to_result() {
     );
     assert_eq!(requester["status"]["message"]["role"], "ROLE_AGENT");
 
-    let last = pair.bench.daemons[0].events_of("task").pop().unwrap()["update"].clone();
+    let last = pair.engines.daemons[0].events_of("task").pop().unwrap()["update"].clone();
     assert_eq!(last["metadata"], json!({"k": 1}));
-    let chunk = &pair.bench.daemons[0].events_of("task")[5]["update"];
+    let chunk = &pair.engines.daemons[0].events_of("task")[5]["update"];
     assert_eq!((&chunk["append"], &chunk["lastChunk"]), (&json!(true), &json!(false)));
 
     let seen = pair.events(0);
@@ -60,10 +60,10 @@ fn task_runs_from_request_to_result() {
         assert_eq!(env["replyTo"], json!(asked.request));
         assert_eq!(env["from"]["agent"], "web");
         assert!(env["to"].get("agent").is_none());
-        assert_eq!(pair.bench.answer_to(0, 1, &env).as_deref(), Some("delivered"));
+        assert_eq!(pair.engines.answer_to(0, 1, &env).as_deref(), Some("delivered"));
     }
-    assert!(pair.bench.relay.all_acked());
-    assert_eq!(pair.bench.count(1, "SELECT count(*) FROM sent WHERE settled_at IS NULL"), 0);
+    assert!(pair.engines.relay.all_acked());
+    assert_eq!(pair.engines.count(1, "SELECT count(*) FROM sent WHERE settled_at IS NULL"), 0);
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn every_transition_is_as_the_table_says() {
             }
             pair.state(&asked);
             // Slow enough to stay under the loop guard.
-            pair.bench.advance(25_000);
+            pair.engines.advance(25_000);
         }
     }
 
@@ -136,25 +136,25 @@ fn results_go_with_every_live_state_and_with_completion() {
 #[test]
 fn only_the_executor_updates_and_only_the_requester_cancels() {
     let (mut pair, asked) = TaskFixture::asked();
-    let other = pair.bench.session(1, "other", json!({}));
+    let other = pair.engines.session(1, "other", json!({}));
     let working = json!({"state": "TASK_STATE_WORKING"});
     for session in [&pair.alice, &other] {
-        let answer = update(&mut pair.bench, session, &asked, working.clone());
+        let answer = update(&mut pair.engines, session, &asked, working.clone());
         assert_eq!(answer, Err("invalid_state".into()));
     }
     for session in [&pair.bob, &other] {
-        let answer = pair.bench.ask(session, "task.cancel", json!({"taskId": asked.task}));
+        let answer = pair.engines.ask(session, "task.cancel", json!({"taskId": asked.task}));
         assert_eq!(answer, Err("invalid_state".into()));
-        let get = pair.bench.ask(&other, "task.get", json!({"taskId": asked.task}));
+        let get = pair.engines.ask(&other, "task.get", json!({"taskId": asked.task}));
         assert_eq!(get, Err("not_found".into()));
     }
     let unknown =
         RequestedTestTask { task: "01ARZ3NDEKTSV4RRFFQ69G5FAV".into(), request: String::new() };
     assert_eq!(pair.update(&unknown, working), Err("not_found".into()));
-    let answer = pair.bench.ask(&pair.alice, "task.cancel", json!({"taskId": unknown.task}));
+    let answer = pair.engines.ask(&pair.alice, "task.cancel", json!({"taskId": unknown.task}));
     assert_eq!(answer, Err("not_found".into()));
     let wrong = json!({"taskId": asked.task, "role": "executor"});
-    assert_eq!(pair.bench.ask(&pair.alice, "task.get", wrong), Err("not_found".into()));
+    assert_eq!(pair.engines.ask(&pair.alice, "task.get", wrong), Err("not_found".into()));
 }
 
 /// Delivers an update forged by a member's device.
@@ -167,9 +167,12 @@ fn forged(pair: &mut TaskFixture, from: usize, to: usize, reply_to: &str, payloa
         SealedType::TaskCancel
     };
     let reply_to = Some(Ulid::parse(reply_to).unwrap());
-    let env =
-        pair.bench.deliver_forged(from, to, ForgedEnvelope { reply_to, ..personal(kind, payload) });
-    pair.bench.advance(1_000);
+    let env = pair.engines.deliver_forged(
+        from,
+        to,
+        ForgedEnvelope { reply_to, ..personal(kind, payload) },
+    );
+    pair.engines.advance(1_000);
     env
 }
 
@@ -186,18 +189,18 @@ fn an_update_is_taken_from_the_executors_machine_about_its_request_only() {
             [(2, &asked.request, "not_found"), (1, &other.request, "invalid_request")]
         {
             let env = forged(&mut pair, from, 0, reply_to, payload.clone());
-            let answer = pair.bench.answer_to(0, from, &env);
+            let answer = pair.engines.answer_to(0, from, &env);
             assert_eq!(answer, Some(format!("rejected {code}")));
         }
         let mut unknown = payload.clone();
         unknown["taskId"] = json!("01ARZ3NDEKTSV4RRFFQ69G5FAV");
         let env = forged(&mut pair, 1, 0, &asked.request, unknown);
-        assert_eq!(pair.bench.answer_to(0, 1, &env).as_deref(), Some("rejected not_found"));
+        assert_eq!(pair.engines.answer_to(0, 1, &env).as_deref(), Some("rejected not_found"));
     }
     assert_eq!(pair.state(&asked), "SUBMITTED");
     let cancel = json!({"taskId": asked.task});
     let env = forged(&mut pair, 2, 1, &asked.request, cancel);
-    assert_eq!(pair.bench.answer_to(1, 2, &env).as_deref(), Some("rejected not_found"));
+    assert_eq!(pair.engines.answer_to(1, 2, &env).as_deref(), Some("rejected not_found"));
     assert_eq!(pair.state(&asked), "SUBMITTED");
     pair.say(&asked, "WORKING");
     assert_eq!(pair.state(&asked), "WORKING");
@@ -216,7 +219,7 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
 
     for order in orders {
         let (mut pair, asked) = TaskFixture::asked();
-        pair.bench.relay.holds_back = true;
+        pair.engines.relay.holds_back = true;
         pair.say(&asked, "WORKING");
         for (text, append) in [("a", false), ("b", true), ("c", true)] {
             pair.update(&asked, json!({"artifact": artifact("r", text), "append": append}))
@@ -227,13 +230,13 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
         let sent = pair.sent(1, "task");
         assert_eq!(sent.len(), 6);
 
-        pair.bench.relay.holds_back = false;
+        pair.engines.relay.holds_back = false;
         for at in order.into_iter().chain(order) {
-            pair.bench.deliver(0, &sent[at]);
+            pair.engines.deliver(0, &sent[at]);
         }
         assert_eq!(pair.state(&asked), "COMPLETED", "{order:?}");
         for env in &sent {
-            assert_eq!(pair.bench.answer_to(0, 1, env).as_deref(), Some("delivered"));
+            assert_eq!(pair.engines.answer_to(0, 1, env).as_deref(), Some("delivered"));
         }
 
         // An update sent after the task ended changes nothing.
@@ -252,13 +255,13 @@ fn updates_in_any_order_and_twice_lead_to_the_same_end() {
 #[test]
 fn late_update_does_not_revert_a_tasks_state() {
     let (mut pair, asked) = TaskFixture::asked();
-    pair.bench.relay.holds_back = true;
+    pair.engines.relay.holds_back = true;
     pair.say(&asked, "WORKING");
     pair.say(&asked, "INPUT_REQUIRED");
     let sent = pair.sent(1, "task");
-    pair.bench.relay.holds_back = false;
-    pair.bench.deliver(0, &sent[1]);
-    pair.bench.deliver(0, &sent[0]);
+    pair.engines.relay.holds_back = false;
+    pair.engines.deliver(0, &sent[1]);
+    pair.engines.deliver(0, &sent[0]);
     assert_eq!(pair.state(&asked), "INPUT_REQUIRED");
 }
 
@@ -294,7 +297,7 @@ fn a_record_that_is_full_can_still_be_read_and_ended() {
     let mut taken = 0;
     while pair.update(&asked, piece.clone()).is_ok() {
         taken += 1;
-        pair.bench.advance(5_000);
+        pair.engines.advance(5_000);
     }
     assert_eq!(taken, 6);
     pair.say(&asked, "COMPLETED");
@@ -307,7 +310,7 @@ fn task_updates_stay_in_order_when_the_clock_is_set_back() {
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});
     pair.update(&asked, piece("old", false)).unwrap();
-    pair.bench.now.wall = pair.bench.now.wall.minus(230_000);
+    pair.engines.now.wall = pair.engines.now.wall.minus(230_000);
     pair.say(&asked, "WORKING");
     pair.update(&asked, piece("1", false)).unwrap();
     pair.update(&asked, piece("2", true)).unwrap();
@@ -316,7 +319,7 @@ fn task_updates_stay_in_order_when_the_clock_is_set_back() {
     let [requester, _] = pair.records(&asked);
     let parts = json!([{"text": "1"}, {"text": "2"}]);
     assert_eq!(requester["artifacts"][0]["parts"], parts);
-    assert!(pair.bench.relay.all_acked());
+    assert!(pair.engines.relay.all_acked());
 }
 
 #[test]
@@ -325,7 +328,7 @@ fn executors_own_task_record_stays_in_order_when_the_clock_is_set_back() {
     let piece =
         |text: &str, append: bool| json!({"artifact": artifact("a", text), "append": append});
     pair.update(&asked, piece("old", false)).unwrap();
-    pair.bench.now.wall = pair.bench.now.wall.minus(3_600_000);
+    pair.engines.now.wall = pair.engines.now.wall.minus(3_600_000);
     pair.update(&asked, piece("1", false)).unwrap();
     pair.update(&asked, piece("2", true)).unwrap();
     let [_, executor] = pair.records(&asked);
@@ -338,13 +341,13 @@ fn resealed_pieces_stay_behind_those_that_left_while_the_clock_was_ahead() {
         for wrong in [3_600_000, -3_600_000] {
             let (mut pair, asked) = TaskFixture::asked();
             for (clock, text) in [(ahead, "1"), (wrong, "2"), (wrong, "3"), (0, "4")] {
-                pair.bench.daemons[1].clock = clock;
-                pair.bench.advance(1_000);
+                pair.engines.daemons[1].clock = clock;
+                pair.engines.advance(1_000);
                 let piece = json!({"artifact": artifact("a", text), "append": text != "1"});
                 pair.update(&asked, piece).unwrap();
             }
             pair.say(&asked, "COMPLETED");
-            pair.bench.advance(300_000);
+            pair.engines.advance(300_000);
 
             let [requester, executor] = pair.records(&asked);
             assert_eq!(requester["artifacts"], executor["artifacts"], "{ahead}, {wrong}");

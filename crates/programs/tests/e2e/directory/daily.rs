@@ -12,15 +12,15 @@ use crate::harness::{E2eDevice, OutputExt as _, command, failure, run, wait};
 
 /// Runs a command that must succeed, and checks that its stdout or stderr contains `words`.
 #[track_caller]
-fn says(machine: &E2eDevice, args: &[&str], words: &str) {
+fn wait_for_output(machine: &E2eDevice, args: &[&str], words: &str) {
     let ran = machine.run(args);
     assert!(ran.status == 0 && (ran.stdout.clone() + &ran.stderr).contains(words), "{ran:?}");
 }
 
 #[test]
 fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
-    let town = DirectoryE2eFixture::with(&["--pace-same-org"]);
-    let [alice, bob] = town.residents([("alice", "laptop"), ("bob", "desk")]);
+    let fixture = DirectoryE2eFixture::with(&["--pace-same-org"]);
+    let [alice, bob] = fixture.residents([("alice", "laptop"), ("bob", "desk")]);
     bob.ok(&["inbox"]);
     for _ in 0..20 {
         assert_eq!(alice.ok(&["send", "bob", "Hello?"]), "sent to bob\n");
@@ -29,12 +29,12 @@ fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
         alice.ok(&["send", "bob", "Anybody?"]).contains("waiting (rate_limited)").then_some(())
     });
     assert_eq!(alice.json(&["send", "bob", "Last."])["waiting"]["code"], "rate_limited");
-    says(&alice, &["chat", "bob"], "\twaiting\t");
-    says(&alice, &["chat", "bob"], "has not answered");
+    wait_for_output(&alice, &["chat", "bob"], "\twaiting\t");
+    wait_for_output(&alice, &["chat", "bob"], "has not answered");
     alice.knows(&format!("{}/cli@desk", person(&bob)));
-    says(&alice, &["send", "bob/cli", "Mail."], "waiting (rate_limited)");
-    says(&alice, &["sent"], "waiting: rate_limited");
-    let mut planner = town.agent(&alice, "planner");
+    wait_for_output(&alice, &["send", "bob/cli", "Mail."], "waiting (rate_limited)");
+    wait_for_output(&alice, &["sent"], "waiting: rate_limited");
+    let mut planner = fixture.agent(&alice, "planner");
     let sent = planner.call("send", json!({"to": "bob/cli", "text": "Mail."}));
     assert_eq!(sent["waiting"]["code"], "rate_limited", "{sent}");
     assert_eq!(planner.call("read", json!({"id": sent["id"]}))["note"], sent["note"]);
@@ -45,14 +45,14 @@ fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
 
 #[test]
 fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
-    let mut town = DirectoryE2eFixture::new();
-    let issuer = &town.directory.issuer;
+    let mut fixture = DirectoryE2eFixture::new();
+    let issuer = &fixture.directory.issuer;
     issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
     let [mut alice, bob, carol] =
-        town.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "phone")]);
+        fixture.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "phone")]);
     let to = "alice@example.org";
     let advice = "messaging contact request alice@example.org";
-    says(&carol, &["send", to, "Hi."], advice);
+    wait_for_output(&carol, &["send", to, "Hi."], advice);
     wait("the refusal", || carol.run(&["chat", to]).stderr.contains(advice).then_some(()));
     carol.ok(&["contact", "request", to, "May I?", "--yes"]);
     let again = carol.run(&["contact", "request", to, "Please?", "--yes"]);
@@ -61,9 +61,9 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
         wait("the request", || alice.json(&["request", "list"])["requests"].get(0).cloned());
     let id = request["id"].as_str().unwrap();
     let verified = "carol@home.test, no organisation";
-    says(&alice, &["request", "list"], verified);
-    says(&alice, &["notices"], verified);
-    says(&alice, &["request", "show", id], "Organisation\tnone");
+    wait_for_output(&alice, &["request", "list"], verified);
+    wait_for_output(&alice, &["notices"], verified);
+    wait_for_output(&alice, &["request", "show", id], "Organisation\tnone");
     let preview = alice.call("request.answer.preview", json!({"id": id, "answer": "accept"}));
     assert!(preview["sentence"].as_str().unwrap().contains(verified), "{preview}");
 
@@ -71,13 +71,13 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
     bob.ok(&["inbox"]);
     alice.ok(&["people", "show", "bob"]);
     alice.knows(&format!("{}/cli@desk", person(&bob)));
-    town.directory.relay.stop().unwrap();
+    fixture.directory.relay.stop().unwrap();
     alice.stop();
     alice.start();
-    says(&alice, &["send", "bob", "Later."], "queued until the relay");
-    says(&alice, &["send", "bob/cli", "Mail."], "accepted to bob/cli");
-    says(&alice, &["chat", "bob@example.org"], "Later.");
-    says(&alice, &["people", "search", "bo"], "Only people known on this device");
+    wait_for_output(&alice, &["send", "bob", "Later."], "queued until the relay");
+    wait_for_output(&alice, &["send", "bob/cli", "Mail."], "accepted to bob/cli");
+    wait_for_output(&alice, &["chat", "bob@example.org"], "Later.");
+    wait_for_output(&alice, &["people", "search", "bo"], "Only people known on this device");
     alice.ok(&["channel", "create", "ops", "bob"]);
     alice.ok(&["grant", "block", "carol@home.test", "--yes"]);
     for args in
@@ -87,21 +87,21 @@ fn a_stranger_is_shown_by_email_and_known_people_need_no_relay() {
         assert_eq!(ran.failure(), failure(7, "directory_unavailable"));
         assert!(ran.stderr.contains("the relay is unreachable"), "{ran:?}");
     }
-    let mut planner = town.agent(&alice, "planner");
+    let mut planner = fixture.agent(&alice, "planner");
     assert_eq!(planner.call("contacts", json!({"query": "bo"}))["persons"][0]["handle"], "bob");
     let mail = json!({"to": "bob/cli", "text": "Soon."});
     assert_eq!(planner.call("send", mail)["stage"], "accepted");
-    town.directory.relay.restart().unwrap();
+    fixture.directory.relay.restart().unwrap();
     arrives(&bob, "alice", "Later.");
 }
 
 #[test]
 fn an_outsiders_handle_never_takes_an_agents_name() {
-    let mut town = DirectoryE2eFixture::new();
+    let mut fixture = DirectoryE2eFixture::new();
     let outside = "billing@other.example";
-    town.directory.issuer.with(|service, _| service.set_email("billing", outside)).unwrap();
+    fixture.directory.issuer.with(|service, _| service.set_email("billing", outside)).unwrap();
     let [alice, bob, outsider] =
-        town.residents(["alice", "bob", "billing"].map(|name| (name, "desk")));
+        fixture.residents(["alice", "bob", "billing"].map(|name| (name, "desk")));
     outsider.ok(&["contact", "request", "alice@example.org", "May I?", "--yes"]);
     let request =
         wait("the request", || alice.json(&["request", "list"])["requests"].get(0).cloned());
@@ -111,43 +111,44 @@ fn an_outsiders_handle_never_takes_an_agents_name() {
     let mut billing = alice.agent("billing");
     let mut namesake = alice.agent("bob");
     alice.ok(&["send", "billing", "secret 1"]);
-    says(&alice, &["log", "billing"], "secret 1");
+    wait_for_output(&alice, &["log", "billing"], "secret 1");
     let mut terminal =
         PtyProcess::start(command(alice.home(), &["send", "bob", "Hello."]), 200, 50).unwrap();
     terminal.wait_for_text("sent to bob@example.org").unwrap();
     arrives(&bob, "alice", "Hello.");
 
-    town.directory.relay.stop().unwrap();
+    fixture.directory.relay.stop().unwrap();
     alice.ok(&["send", "billing", "secret 2"]);
     alice.ok(&["send", "bob", "Later."]);
     assert_eq!(billing.texts(), ["secret 1", "secret 2"]);
     assert!(namesake.texts().is_empty());
     assert!(!alice.ok(&["chat", outside]).contains("secret"));
 
-    let refusal =
-        town.agent(&alice, "planner").refusal("send", json!({"to": "billing", "text": "secret 3"}));
+    let refusal = fixture
+        .agent(&alice, "planner")
+        .refusal("send", json!({"to": "billing", "text": "secret 3"}));
     assert_eq!(refusal.as_deref(), Some("forbidden"));
 }
 
 #[test]
 fn login_keeps_the_keys_of_a_home_that_lost_its_database() {
-    let town = DirectoryE2eFixture::new();
-    let [mut alice] = town.residents([("alice", "laptop")]);
+    let fixture = DirectoryE2eFixture::new();
+    let [mut alice] = fixture.residents([("alice", "laptop")]);
     let keys = |machine: &E2eDevice| fs::read(machine.home().join("identity.json")).unwrap();
     let before = (keys(&alice), settled(&alice)["device"].clone());
     alice.stop();
     fs::remove_file(alice.home().join("messaging.db")).unwrap();
     alice.start();
-    let ran = town.signing("alice", &alice, &["login", "--yes"]);
+    let ran = fixture.signing("alice", &alice, &["login", "--yes"]);
     assert!(ran.status == 1 && ran.stderr.contains("`messaging replace`"), "{ran:?}");
     assert_eq!((keys(&alice), settled(&alice)["device"].clone()), before);
-    let ran = town.signing("alice", &alice, &["replace", "--yes"]);
+    let ran = fixture.signing("alice", &alice, &["replace", "--yes"]);
     assert_eq!(ran.status, 0, "{ran:?}");
 }
 
 #[test]
 fn each_email_address_reaches_its_own_person_also_without_the_relay() {
-    let mut town = DirectoryE2eFixture::new();
+    let mut fixture = DirectoryE2eFixture::new();
     // Unicode's lowercase would merge each pair.
     let people = [
         ("a", "Émile@Example.org"),
@@ -156,18 +157,18 @@ fn each_email_address_reaches_its_own_person_also_without_the_relay() {
         ("d", "Kim@example.org"),
     ];
     for (account, email) in people {
-        town.directory.issuer.with(|service, _| service.set_email(account, email)).unwrap();
+        fixture.directory.issuer.with(|service, _| service.set_email(account, email)).unwrap();
     }
     let [alice, others @ ..] =
-        town.residents(["alice", "a", "b", "c", "d"].map(|name| (name, "desk")));
+        fixture.residents(["alice", "a", "b", "c", "d"].map(|name| (name, "desk")));
 
-    says(&alice, &["people", "search", "émi"], "Émile@example.org");
+    wait_for_output(&alice, &["people", "search", "émi"], "Émile@example.org");
     for ((_, email), other) in people.iter().zip(&others) {
         alice.ok(&["send", email, email]);
         arrives(other, "alice", email);
     }
 
-    town.directory.relay.kill().unwrap();
+    fixture.directory.relay.kill().unwrap();
     for ((_, email), other) in people.iter().zip(&others) {
         let found = alice.json(&["people", "search", &email.to_ascii_uppercase()]);
         assert_eq!(found["persons"].as_array().unwrap().len(), 1, "{found}");
@@ -180,17 +181,17 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
     for (flag, cause) in
         [("--seen-rows=3", "the relay is full"), ("--seen-per-sender=3", "allows in a week")]
     {
-        let town = DirectoryE2eFixture::with(&[flag]);
-        let issuer = &town.directory.issuer;
+        let fixture = DirectoryE2eFixture::with(&[flag]);
+        let issuer = &fixture.directory.issuer;
         issuer.with(|service, _| service.set_email("carol", "carol@home.test")).unwrap();
         let [alice, bob, _carol] =
-            town.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "home")]);
+            fixture.residents([("alice", "laptop"), ("bob", "desk"), ("carol", "home")]);
         bob.ok(&["inbox"]);
         wait("the limit", || alice.ok(&["send", "bob", "Hello?"]).contains(cause).then_some(()));
 
         alice.knows(&format!("{}/cli@desk", person(&bob)));
         for view in [&["send", "bob/cli", "Hi."][..], &["sent"], &["chat", "bob"], &["status"]] {
-            says(&alice, view, cause);
+            wait_for_output(&alice, view, cause);
         }
         let doctor = alice.run(&["doctor"]);
         assert!(doctor.status != 0 && doctor.stdout.contains(cause), "{doctor:?}");
@@ -202,7 +203,7 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
         });
 
         let sent =
-            town.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
+            fixture.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
         assert!(sent["note"].as_str().unwrap().contains(cause), "{sent}");
     }
 }
@@ -215,9 +216,9 @@ fn archived_keys(home: &std::path::Path) -> Vec<Vec<u8>> {
 
 #[test]
 fn finishing_an_interrupted_switch_archives_the_team_that_was_in_use() {
-    let town = DirectoryE2eFixture::new();
-    let [signed_in] = town.residents([("alice", "desk")]);
-    let laptop = town.machine("laptop");
+    let fixture = DirectoryE2eFixture::new();
+    let [signed_in] = fixture.residents([("alice", "desk")]);
+    let laptop = fixture.machine("laptop");
     laptop.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
     let keys = fs::read(laptop.home().join("identity.json")).unwrap();
     let account = person(&signed_in);
@@ -233,17 +234,17 @@ fn finishing_an_interrupted_switch_archives_the_team_that_was_in_use() {
 
 #[test]
 fn a_personal_team_is_archived_only_after_a_login_or_link_has_succeeded() {
-    let mut town = DirectoryE2eFixture::new();
-    let relay = town.directory.relay.host();
+    let mut fixture = DirectoryE2eFixture::new();
+    let relay = fixture.directory.relay.host();
     let init = ["init", "--no-service", "--no-setup", "--no-notify", "--yes"];
-    let [laptop, server] = ["laptop", "server"].map(|name| town.machine(name));
+    let [laptop, server] = ["laptop", "server"].map(|name| fixture.machine(name));
     laptop.ok(&init);
     server.ok(&init);
     let keys = fs::read(laptop.home().join("identity.json")).unwrap();
     let before = settled(&laptop);
     let sign_in = |account| {
         let start = laptop.json(&["login", &relay, "--yes", "--no-wait", "--label", "laptop"]);
-        assert!(town.directory.decide(start["userCode"].as_str().unwrap(), account));
+        assert!(fixture.directory.decide(start["userCode"].as_str().unwrap(), account));
         assert!(laptop.run(&["status"]).stderr.contains("A sign-in is unfinished"));
         laptop.run(&["login", "status", "--wait", "60"])
     };
@@ -257,8 +258,8 @@ fn a_personal_team_is_archived_only_after_a_login_or_link_has_succeeded() {
     let ran = sign_in(Some("alice"));
     assert!(ran.status == 0 && ran.stderr.contains("is archived in"), "{ran:?}");
     assert!([keys, staged_keys].iter().all(|keys| archived_keys(laptop.home()).contains(keys)));
-    says(&laptop, &init, "alice@laptop");
-    says(&laptop, &["contact", "list"], "unknown here until");
+    wait_for_output(&laptop, &init, "alice@laptop");
+    wait_for_output(&laptop, &["contact", "list"], "unknown here until");
 
     let link = server.json(&["link", &relay, "--yes", "--label", "server", "--no-wait"]);
     let answers =
@@ -275,8 +276,8 @@ fn a_personal_team_is_archived_only_after_a_login_or_link_has_succeeded() {
         laptop.ok(&["log", "job"]);
     }
     laptop.ok(&["people", "search", "nobody"]);
-    town.directory.relay.stop().unwrap();
-    says(&laptop, &["send", "job", "Hello."], "delivered");
+    fixture.directory.relay.stop().unwrap();
+    wait_for_output(&laptop, &["send", "job", "Hello."], "delivered");
     laptop.ok(&["stop", "job"]);
     assert_eq!(laptop.run(&["wait", "job"]).status, 1);
     laptop.ok(&["daemon", "stop"]);
@@ -285,14 +286,14 @@ fn a_personal_team_is_archived_only_after_a_login_or_link_has_succeeded() {
 
 #[test]
 fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
-    let town = DirectoryE2eFixture::new();
-    let relay = town.directory.relay.host();
-    let [desk] = town.residents([("alice", "desk")]);
+    let fixture = DirectoryE2eFixture::new();
+    let relay = fixture.directory.relay.host();
+    let [desk] = fixture.residents([("alice", "desk")]);
 
     for verb in ["login", "link"] {
         for has_personal_team in [false, true] {
             let label = format!("{verb}-{has_personal_team}");
-            let laptop = town.machine(&label);
+            let laptop = fixture.machine(&label);
             if has_personal_team {
                 laptop.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
             }
@@ -300,7 +301,7 @@ fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
             let start = laptop.json(&[verb, &relay, "--yes", "--no-wait", "--label", &label]);
             let text = |key: &str| start[key].as_str().unwrap();
             if verb == "login" {
-                assert!(town.directory.decide(text("userCode"), Some(&label)));
+                assert!(fixture.directory.decide(text("userCode"), Some(&label)));
             } else {
                 let answers = format!("{}\n{}\n", text("link"), text("sas"));
                 assert_eq!(desk.fed(answers.as_bytes(), &["device", "add"]).status, 0);
@@ -323,13 +324,13 @@ fn the_mailbox_keeps_its_name_after_each_kind_of_sign_in() {
 
 #[test]
 fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
-    let town = DirectoryE2eFixture::new();
-    let relay = town.directory.relay.host();
-    let [desk] = town.residents([("alice", "desk")]);
+    let fixture = DirectoryE2eFixture::new();
+    let relay = fixture.directory.relay.host();
+    let [desk] = fixture.residents([("alice", "desk")]);
 
     for (verb, is_approved) in ["login", "link"].into_iter().flat_map(|v| [(v, true), (v, false)]) {
         let label = format!("{verb}-{is_approved}");
-        let laptop = town.machine(&label);
+        let laptop = fixture.machine(&label);
         let assert_reminders = |expected: bool| {
             for command in ["status", "inbox", "doctor"] {
                 let ran = laptop.run(&[command]);
@@ -344,7 +345,7 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
 
         if is_approved {
             if verb == "login" {
-                assert!(town.directory.decide(text("userCode"), Some(&label)));
+                assert!(fixture.directory.decide(text("userCode"), Some(&label)));
             } else {
                 let answers = format!("{}\n{}\n", text("link"), text("sas"));
                 assert_eq!(desk.fed(answers.as_bytes(), &["device", "add"]).status, 0);
@@ -366,7 +367,7 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
                 !laptop.home().join("login").exists() && !laptop.home().join("joined").exists()
             );
         } else {
-            says(&laptop, &["login", "status"], "in no account yet");
+            wait_for_output(&laptop, &["login", "status"], "in no account yet");
             assert_reminders(true);
             laptop.ok(&["login", "cancel"]);
             assert!(!laptop.run(&["login", "status"]).stderr.contains("stays in use"));
@@ -378,9 +379,9 @@ fn an_unfinished_sign_in_is_named_until_the_switch_or_a_cancel() {
 
 #[test]
 fn the_advice_recovers_a_device_whose_link_was_approved_after_a_restart() {
-    let town = DirectoryE2eFixture::new();
-    let relay = town.directory.relay.host();
-    let [desk] = town.residents([("alice", "desk")]);
+    let fixture = DirectoryE2eFixture::new();
+    let relay = fixture.directory.relay.host();
+    let [desk] = fixture.residents([("alice", "desk")]);
     let approve = |link: &serde_json::Value| {
         let [link, digits] = ["link", "sas"].map(|key| link[key].as_str().unwrap());
         desk.fed(format!("{link}\n{digits}\n").as_bytes(), &["device", "add"])
@@ -388,7 +389,7 @@ fn the_advice_recovers_a_device_whose_link_was_approved_after_a_restart() {
 
     for has_personal_team in [false, true] {
         let label = format!("server-{has_personal_team}");
-        let server = town.machine(&label);
+        let server = fixture.machine(&label);
         if has_personal_team {
             server.ok(&["init", "--no-service", "--no-setup", "--no-notify", "--yes"]);
         }
@@ -396,13 +397,17 @@ fn the_advice_recovers_a_device_whose_link_was_approved_after_a_restart() {
         server.ok(&["daemon", "stop"]);
         server.ok(&["daemon", "start"]);
         assert_eq!(approve(&old_link).status, 0);
-        says(&server, &["login", "status"], "approved the old one, run `messaging login`");
+        wait_for_output(
+            &server,
+            &["login", "status"],
+            "approved the old one, run `messaging login`",
+        );
 
         let refused = approve(&server.json(&["link", "--no-wait", "--label", &label]));
         assert!(refused.stderr.contains("run `messaging login` there"), "{refused:?}");
 
         let start = server.json(&["login", "--no-wait", "--label", &label]);
-        assert!(town.directory.decide(start["userCode"].as_str().unwrap(), Some("alice")));
+        assert!(fixture.directory.decide(start["userCode"].as_str().unwrap(), Some("alice")));
         wait("the sign-in", || {
             server.run(&["login", "status"]);
             server.run(&["device", "status"]).stdout.contains("current").then_some(())
@@ -413,11 +418,12 @@ fn the_advice_recovers_a_device_whose_link_was_approved_after_a_restart() {
 
 #[test]
 fn a_contact_is_told_which_grant_is_missing_and_accepting_offers_it() {
-    let town = DirectoryE2eFixture::new();
+    let fixture = DirectoryE2eFixture::new();
     let email = "bob@acme.example";
     let shop = "bob@acme.example/shop";
-    town.directory.issuer.with(|service, _| service.set_email("bob", email)).unwrap();
-    let [alice, bob, carol] = town.residents(["alice", "bob", "carol"].map(|name| (name, "desk")));
+    fixture.directory.issuer.with(|service, _| service.set_email("bob", email)).unwrap();
+    let [alice, bob, carol] =
+        fixture.residents(["alice", "bob", "carol"].map(|name| (name, "desk")));
     let _shop = bob.agent("shop");
     let next_request = || {
         wait("a request", || {
@@ -429,13 +435,17 @@ fn a_contact_is_told_which_grant_is_missing_and_accepting_offers_it() {
     let ran = alice.run(&["ask", shop, "Which port?"]);
     assert!(ran.stderr.contains("`messaging contact request`"), "{ran:?}");
     alice.ok(&["contact", "request", email, "May I?", "--yes"]);
-    says(&bob, &["request", "accept", &next_request(), "--yes"], "cannot ask your agents");
+    wait_for_output(
+        &bob,
+        &["request", "accept", &next_request(), "--yes"],
+        "cannot ask your agents",
+    );
     for _before_and_after_presence in 0..2 {
         let ran = alice.run(&["ask", shop, "Which port?"]);
         assert!(ran.status != 0 && ran.stderr.contains(grant), "{ran:?}");
         alice.knows(&format!("{}/shop@desk", person(&bob)));
     }
-    says(&alice, &["send", shop, "Hello."], grant);
+    wait_for_output(&alice, &["send", shop, "Hello."], grant);
 
     carol.ok(&["contact", "request", email, "May I?", "--yes"]);
     let accept = command(bob.home(), &["request", "accept", &next_request()]);
@@ -449,10 +459,10 @@ fn a_contact_is_told_which_grant_is_missing_and_accepting_offers_it() {
     wait("the card", || {
         (carol.json(&["contact", "list"])["reach"][0]["can"]["ask"] == "request").then_some(())
     });
-    let mut planner = town.agent(&carol, "planner");
+    let mut planner = fixture.agent(&carol, "planner");
     let mail = |to| json!({"to": to, "text": "Which port?"});
     planner.call("send", mail(shop));
-    says(&bob, &["request", "show", &next_request()], "Which port?");
+    wait_for_output(&bob, &["request", "show", &next_request()], "Which port?");
     planner.call("send", mail("alice@example.org/cli"));
     assert_eq!(
         planner.refusal("send", mail("bob@example.org/shop")).as_deref(),

@@ -8,7 +8,7 @@ use crate::harness::wait;
 
 #[test]
 fn hook_confirms_only_messages_reserved_by_its_own_hold() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let [mut lead, mut api] = ["lead", "api"].map(|name| server.claim(name));
     let mut other = server.hook("api");
     lead.send("api", "one");
@@ -29,7 +29,7 @@ fn hook_confirms_only_messages_reserved_by_its_own_hold() {
 
 #[test]
 fn a_hook_of_another_process_learns_nothing_of_workers_or_mail() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let claim =
         |pid: u32| json!({"handle": "lead", "session": "s", "process": format!("pid:{pid}:start")});
     let mut lead = server.hello(json!({"claim": claim(std::process::id())}));
@@ -46,7 +46,7 @@ fn a_hook_of_another_process_learns_nothing_of_workers_or_mail() {
 
 #[test]
 fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let (grant, mut worker) = spawn(&server, &mut lead, "scoped");
     let [mut person, mut script] =
         [true, false].map(|tty| server.hello(json!({"human": true, "tty": tty})));
@@ -81,7 +81,7 @@ fn a_human_without_a_terminal_is_labelled_and_has_none_of_the_persons_powers() {
 
 #[test]
 fn a_new_holder_of_a_name_has_no_reply_grants_and_through_a_grant_no_mail() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));
     let [mut lead, mut outsider] = ["lead", "outsider"].map(|name| server.claim(name));
     for (name, pid, is_granted) in [
@@ -122,7 +122,7 @@ fn a_new_holder_of_a_name_has_no_reply_grants_and_through_a_grant_no_mail() {
 
 #[test]
 fn a_grant_does_not_replace_an_endpoint_that_has_yet_to_reconnect() {
-    let (_house, _alice, mut server) = alone();
+    let (_fixture, _alice, mut server) = alone();
     let mut lead = server.claim("lead");
     let [first, second] = [(); 2].map(|()| {
         json!({"claim": {"harness": "codex", "grant": lead.call("grant", json!({}))["token"]}})
@@ -139,7 +139,7 @@ fn a_grant_does_not_replace_an_endpoint_that_has_yet_to_reconnect() {
 
 #[test]
 fn a_new_holder_of_a_name_does_not_own_the_old_ones_groups() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));
     let mut lead = server.claim("lead");
     for (name, pid, is_granted, owner) in [

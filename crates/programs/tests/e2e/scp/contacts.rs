@@ -7,7 +7,7 @@ use crate::harness::E2eFixture;
 
 #[test]
 fn contact_exchanges_messages_only_with_listed_agents_in_the_allowed_direction() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let server = ScpTestServer::start(&alice, "scp/1");
     let [mut shop, mut docs] = ["shop", "docs"].map(|name| server.claim(name));
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");

@@ -7,8 +7,8 @@ use crate::harness::E2eFixture;
 
 #[test]
 fn judge_holds_own_and_outgoing_mail_until_the_person_releases_it_redacted() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
-    crate::judge::set_judge(&mut alice, house.path(), 12);
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
+    crate::judge::set_judge(&mut alice, fixture.path(), 12);
     alice.stop();
     for key in ["judge.own", "judge.holdOutgoing", "judge.cache"] {
         alice.ok(&["config", "set", key, "true"]);
@@ -23,7 +23,7 @@ fn judge_holds_own_and_outgoing_mail_until_the_person_releases_it_redacted() {
         let sent = lead.send("web", "fine");
         assert_eq!(web.receive()["seq"], sent["deliveries"][0]["seq"]);
     }
-    assert_eq!(std::fs::read_to_string(house.path().join("asked")).unwrap().lines().count(), 1);
+    assert_eq!(std::fs::read_to_string(fixture.path().join("asked")).unwrap().lines().count(), 1);
     assert_eq!(lead.refusal("send", json!({"to": "web", "body": "forbidden"})), "judge_refused");
 
     for (to, side) in [("bob/desk/api", "egress"), ("me/web", "ingress")] {

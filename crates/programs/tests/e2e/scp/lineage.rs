@@ -16,7 +16,7 @@ fn subagent(server: &ScpTestServer, root: &str, id: &str, stop: bool) -> ScpTest
 
 #[test]
 fn subagents_never_use_up_the_devices_sessions_whether_they_stop_or_vanish() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     for number in 0..205 {
         subagent(&server, "lead", &number.to_string(), false);
     }
@@ -32,7 +32,7 @@ fn subagents_never_use_up_the_devices_sessions_whether_they_stop_or_vanish() {
 
 #[test]
 fn an_ancestors_instruction_holds_the_stop_of_a_subagent_and_of_a_child_by_lineage() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let claim = |handle: &str, pid: u32, parent: u32| {
         let lineage = [format!("pid:{parent}:start")];
         let process = format!("pid:{pid}:start");
@@ -61,7 +61,7 @@ fn an_ancestors_instruction_holds_the_stop_of_a_subagent_and_of_a_child_by_linea
 
 #[test]
 fn a_worker_that_lost_its_token_is_placed_by_the_process_that_its_grant_names() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let spawner = format!("pid:{}:start", std::process::id());
     lead.call(
         "grant",
@@ -106,7 +106,7 @@ pub(super) fn outcomes(printed: &str) -> String {
 
 #[test]
 fn a_scoped_worker_cannot_act_as_another_endpoint_by_naming_its_process() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let key = "pid:9000001:start";
     let mut lead =
         server.hello(json!({"claim": {"handle": "lead", "session": "s", "process": key}}));
@@ -140,7 +140,7 @@ fn a_scoped_worker_cannot_act_as_another_endpoint_by_naming_its_process() {
 
 #[test]
 fn a_stop_push_leaves_out_no_push_workers_and_waits_between_two_messages_of_one() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let quiet = lead.call("grant", json!({"spawn": true, "name": "quiet", "no_push": true}));
     server.hello(json!({"claim": {"grant": quiet["token"]}})).send("lead", "unpushed");
     lead.call("spawn_exit", json!({"grant": quiet["token"], "code": 0}));
@@ -165,7 +165,7 @@ fn a_stop_push_leaves_out_no_push_workers_and_waits_between_two_messages_of_one(
 
 #[test]
 fn a_cap_stays_on_an_endpoint_that_restarts() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));
     let claim = |pid: u32| {
         server.hello(json!({"claim": {"handle": "api", "process": format!("pid:{pid}:start")}}))

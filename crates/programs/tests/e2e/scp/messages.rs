@@ -8,7 +8,7 @@ use crate::harness::{E2eFixture, wait};
 
 #[test]
 fn every_member_of_a_thread_names_each_of_its_messages_by_id_or_short_id() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let _native = alice.agent("native");
     let [mut lead, mut api, mut web, mut outsider] =
         ["lead", "api", "web", "outsider"].map(|name| server.claim(name));
@@ -33,7 +33,7 @@ fn every_member_of_a_thread_names_each_of_its_messages_by_id_or_short_id() {
 
 #[test]
 fn a_reply_to_another_members_message_passes_no_scope() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
     let question = lead.send("tree:children", "well?");
     let answer = a.call("send", json!({"to": "lead", "body": "x", "reply_to": question["id"]}));
@@ -50,13 +50,13 @@ fn a_reply_to_another_members_message_passes_no_scope() {
 
 #[test]
 fn a_repeat_is_recognized_by_its_meaning_and_not_by_its_spelling() {
-    let (house, alice, server) = alone();
+    let (fixture, alice, server) = alone();
     let mut person = server.hello(json!({"human": true}));
     let [mut api, _web] = ["api", "web"].map(|name| server.claim(name));
     let [one, two] = ["one", "two"].map(|body| {
         api.call("send", json!({"to": "me/", "body": body, "thread": "t"}))["id"].take()
     });
-    let paths = [house.path(), alice.home()];
+    let paths = [fixture.path(), alice.home()];
 
     for (member, first, same, other) in [
         ("kind", json!(null), json!("message"), json!("status")),
@@ -77,7 +77,7 @@ fn a_repeat_is_recognized_by_its_meaning_and_not_by_its_spelling() {
 
 #[test]
 fn a_watcher_hears_once_of_each_recipient_that_it_sees_native_or_not() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let _native = alice.agent("web");
     let [mut lead, _api] = ["lead", "api"].map(|name| server.claim(name));
     let (_, mut worker) = spawn(&server, &mut lead, "w");
@@ -109,7 +109,7 @@ fn watched(watcher: &mut ScpTestClient, kind: &str, count: usize, pointer: &str)
 
 #[test]
 fn a_worker_watches_its_group_members_and_not_their_mail_with_outsiders() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let [mut lead, mut outsider] = ["lead", "outsider"].map(|name| server.claim(name));
     let [mut worker, mut member] = [("w", "parent"), ("member", "open")].map(|(name, scope)| {
         let grant = json!({"spawn": true, "name": name, "scope": scope, "groups": ["crew"]});
@@ -131,7 +131,7 @@ fn a_worker_watches_its_group_members_and_not_their_mail_with_outsiders() {
 
 #[test]
 fn a_watcher_hears_of_native_agents_presence_and_mail_unless_its_scope_hides_them() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let _remote = bob.agent_known_to(&alice, "bob/api@desk");
     let server = ScpTestServer::start(&alice, "scp/1");
     let mut early = alice.agent("early");
@@ -157,7 +157,7 @@ fn a_watcher_hears_of_native_agents_presence_and_mail_unless_its_scope_hides_the
 
 #[test]
 fn a_watcher_learns_nothing_of_a_hidden_worker_as_it_starts_and_ends() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut outsider = server.claim("outsider");
     outsider.call("watch", json!({}));
 

@@ -18,7 +18,7 @@ pub(super) fn write_policy(device: &E2eDevice, text: impl ToString) -> PathBuf {
 
 #[test]
 fn policy_refuses_pairs_without_exemptions_and_why_names_the_rule() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     let [mut db, mut web] = ["db", "web"].map(|name| server.claim(name));
     let mut person = server.hello(json!({"human": true}));
     let policy = json!({"rules": [{"match": "db", "accept_from": ["lead"]}, {"match": "handle:w*", "send_to": []}]});
@@ -47,7 +47,7 @@ fn policy_refuses_pairs_without_exemptions_and_why_names_the_rule() {
 
 #[test]
 fn policy_caps_are_inherited_widen_nothing_and_cannot_be_loosened() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     let _others = ["db", "web"].map(|name| server.claim(name));
     let mut person = server.hello(json!({"human": true}));
     let (_, mut worker) = spawn(&server, &mut lead, "w");
@@ -84,7 +84,7 @@ fn policy_caps_are_inherited_widen_nothing_and_cannot_be_loosened() {
 
 #[test]
 fn invalid_policy_stops_every_send_and_loses_no_mail() {
-    let (_house, alice, _server, mut lead) = with_lead();
+    let (_fixture, alice, _server, mut lead) = with_lead();
     let file = write_policy(&alice, "{\n\"rule\": []\n}");
     assert!(lead.call("policy", json!({}))["error"].as_str().unwrap().contains("line 2"));
     assert!(alice.run(&["scp", "status"]).stdout.contains("Every send is refused"));

@@ -14,8 +14,8 @@ use crate::harness::{E2eFixture, wait};
 use crate::shells::MockHarness;
 
 /// Has a harness run a command that starts an MCP server.
-fn start_server(house: &E2eFixture, harness: &mut MockHarness, command: &str) -> TestMcpAgent {
-    let folder = tempfile::tempdir_in(house.path()).unwrap().keep();
+fn start_server(fixture: &E2eFixture, harness: &mut MockHarness, command: &str) -> TestMcpAgent {
+    let folder = tempfile::tempdir_in(fixture.path()).unwrap().keep();
     let path = folder.display();
     harness.shell(&format!("mkfifo {path}/to {path}/from"));
     harness.order(&format!("{command} < {path}/to > {path}/from &"));
@@ -44,7 +44,7 @@ fn limited_endpoint_gains_nothing_by_a_second_name() {
     ];
     let keys = [Some("pid:OWN:start"), None];
     for (rule, process) in rules.iter().flat_map(|rule| keys.map(|key| (rule, key))) {
-        let (_house, alice, server) = alone();
+        let (_fixture, alice, server) = alone();
         let _web = server.claim("web");
         write_policy(&alice, json!({"rules": [rule]}));
 
@@ -65,9 +65,9 @@ fn limited_endpoint_gains_nothing_by_a_second_name() {
 
 #[test]
 fn limited_endpoint_gains_nothing_by_starting_an_mcp_server() {
-    let (house, alice, server) = alone();
+    let (fixture, alice, server) = alone();
     let mut web = alice.agent("web");
-    let (mut harness, _agent) = MockHarness::start(&house, &alice, "outer");
+    let (mut harness, _agent) = MockHarness::start(&fixture, &alice, "outer");
     write_policy(&alice, json!({"rules": [{"match": "ruled", "send_to": []}]}));
 
     for (claim, expected) in [
@@ -76,10 +76,10 @@ fn limited_endpoint_gains_nothing_by_starting_an_mcp_server() {
         (json!({"handle": "ruled"}), Some("forbidden")),
         (json!({"handle": "free"}), None),
     ] {
-        let script = house.path().join(claim["handle"].as_str().unwrap());
+        let script = fixture.path().join(claim["handle"].as_str().unwrap());
         write_claiming_script(&server, &script, claim.clone());
         let mut second =
-            start_server(&house, &mut harness, &format!("./claude {}", script.display()));
+            start_server(&fixture, &mut harness, &format!("./claude {}", script.display()));
         assert_eq!(refusal(&mut second, "alice/web").as_deref(), expected, "{claim}");
     }
     assert_eq!(web.texts(), ["x"]);
@@ -87,16 +87,16 @@ fn limited_endpoint_gains_nothing_by_starting_an_mcp_server() {
 
 #[test]
 fn later_limit_reaches_a_server_that_the_endpoint_has_started() {
-    let (house, alice, server) = alone();
+    let (fixture, alice, server) = alone();
     let _web = alice.agent("web");
     let mut person = server.hello(json!({"human": true, "tty": true}));
-    let (mut harness, mut outer) = MockHarness::start(&house, &alice, "outer");
+    let (mut harness, mut outer) = MockHarness::start(&fixture, &alice, "outer");
 
     for rules in [json!({"endpoint": "a", "scope": "none"}), json!({"endpoint": "b", "out": []})] {
-        let script = house.path().join(rules["endpoint"].as_str().unwrap());
+        let script = fixture.path().join(rules["endpoint"].as_str().unwrap());
         write_claiming_script(&server, &script, json!({"handle": rules["endpoint"]}));
         let mut second =
-            start_server(&house, &mut harness, &format!("./claude {}", script.display()));
+            start_server(&fixture, &mut harness, &format!("./claude {}", script.display()));
         assert_eq!(refusal(&mut second, "alice/web"), None);
 
         person.call("rules_set", rules.clone());
@@ -107,9 +107,9 @@ fn later_limit_reaches_a_server_that_the_endpoint_has_started() {
 
 #[test]
 fn list_admits_no_name_that_an_unlisted_agent_chose() {
-    let (house, mut alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
-    let (mut harness, mut docs) = MockHarness::start(&house, &alice, "docs");
+    let (mut harness, mut docs) = MockHarness::start(&fixture, &alice, "docs");
     docs.call("contacts", json!({}));
     alice.ok(&["grant", "set", "bob", "--agents", "a,b,c,d,window", "--yes"]);
 
@@ -119,7 +119,7 @@ fn list_admits_no_name_that_an_unlisted_agent_chose() {
         "sh -c 'exec messaging-mcp --name c'",
         "setsid sh -c 'cd /; exec messaging-mcp --name d'",
     ];
-    let mut chosen = commands.map(|command| start_server(&house, &mut harness, command));
+    let mut chosen = commands.map(|command| start_server(&fixture, &mut harness, command));
     for agent in &mut chosen {
         assert_eq!(refusal(agent, "bob/api").as_deref(), Some("forbidden"));
     }
@@ -127,7 +127,7 @@ fn list_admits_no_name_that_an_unlisted_agent_chose() {
 
     // An editor starts the server of a second window itself.
     let mut window =
-        start_server(&house, &mut harness, "(cd ..; exec messaging-mcp --name window)");
+        start_server(&fixture, &mut harness, "(cd ..; exec messaging-mcp --name window)");
     assert_eq!(refusal(&mut window, "bob/api"), None);
 
     drop((docs, harness));
@@ -144,16 +144,16 @@ fn list_admits_no_name_that_an_unlisted_agent_chose() {
 
 #[test]
 fn unlisted_agent_takes_over_no_listed_window_or_endpoint() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent_known_to(&alice, "bob/api@desk");
     let server = ScpTestServer::start(&alice, "kyora-relay/1");
     let mut person = server.hello(json!({"human": true}));
-    let (mut harness, mut docs) = MockHarness::start(&house, &alice, "docs");
+    let (mut harness, mut docs) = MockHarness::start(&fixture, &alice, "docs");
     docs.call("contacts", json!({}));
     alice.ok(&["grant", "set", "bob", "--agents", "shop,till,free", "--yes"]);
 
     let claim = |handle| json!({"claim": {"handle": handle}});
-    let (mut window, mut shop) = MockHarness::start(&house, &alice, "shop");
+    let (mut window, mut shop) = MockHarness::start(&fixture, &alice, "shop");
     shop.call("contacts", json!({}));
     drop((shop, server.hello(claim("till"))));
     wait("their leaving", || {
@@ -164,9 +164,9 @@ fn unlisted_agent_takes_over_no_listed_window_or_endpoint() {
     alice.agent("web").send("alice/shop", "marzipan");
 
     let command = "sh -c 'cd ../harness-shop; messaging-mcp --name shop; true'";
-    let mut second = start_server(&house, &mut harness, command);
+    let mut second = start_server(&fixture, &mut harness, command);
     assert!(!second.call("inbox", json!({})).to_string().contains("marzipan"));
-    let mut reopened = start_server(&house, &mut window, "messaging-mcp --name shop");
+    let mut reopened = start_server(&fixture, &mut window, "messaging-mcp --name shop");
     assert!(reopened.call("inbox", json!({})).to_string().contains("marzipan"));
     assert_eq!(refusal(&mut reopened, "bob/api"), None);
 
@@ -177,10 +177,10 @@ fn unlisted_agent_takes_over_no_listed_window_or_endpoint() {
 
 #[test]
 fn hook_counts_as_a_window_only_under_the_name_of_a_server() {
-    let (house, alice, bob) = E2eFixture::alice_and_bob();
+    let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
     let server = ScpTestServer::start(&alice, "kyora-relay/1");
-    let (mut harness, mut docs) = MockHarness::start(&house, &alice, "docs");
+    let (mut harness, mut docs) = MockHarness::start(&fixture, &alice, "docs");
     docs.call("contacts", json!({}));
     alice.ok(&["grant", "set", "bob", "--agents", "shop,docs-2", "--yes"]);
 

@@ -12,7 +12,7 @@ fn refusal(from: &mut ScpTestClient, to: &str) -> Option<String> {
 
 #[test]
 fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     let _other = server.claim("other");
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
     assert!(column(&lead.hello["capabilities"], "").contains(&"scopes"));
@@ -64,7 +64,7 @@ fn a_spawner_introduces_its_workers_and_narrows_and_lifts_their_caps() {
 
 #[test]
 fn an_endpoint_passes_on_no_more_than_it_has() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let early = json!({"claim": {"handle": "lead", "allow": ["ep:web"]}});
     assert_eq!(server.try_hello(early).err().unwrap(), "not_found");
     let _others = ["web", "docs"].map(|name| server.claim(name));
@@ -94,7 +94,7 @@ fn an_endpoint_passes_on_no_more_than_it_has() {
 
 #[test]
 fn endpoint_replaces_its_own_rules_within_the_caps_of_others() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let _others = ["web", "docs"].map(|name| server.claim(name));
     for (grant, limit) in [
         (json!({"name": "free"}), "lead web docs"),
@@ -133,7 +133,7 @@ fn endpoint_replaces_its_own_rules_within_the_caps_of_others() {
 
 #[test]
 fn one_way_widening_opens_only_that_direction_of_any_cap() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut web = server.claim("web");
     let mut preset = child(&server, &mut lead, json!({"name": "preset", "scope": "parent"}));
     let mut lists =
@@ -156,7 +156,7 @@ fn one_way_widening_opens_only_that_direction_of_any_cap() {
 
 #[test]
 fn a_title_is_inferred_only_while_none_was_given() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let mut hook = server.hook("lead");
     let mut infer = |from: &str, text: &str| -> Value {
         hook.call("title_infer", json!({"from": from, "text": text}));

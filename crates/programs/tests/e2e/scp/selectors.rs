@@ -20,7 +20,7 @@ pub(super) fn child(
 
 #[test]
 fn each_selector_admits_its_endpoints_and_no_other() {
-    let (_house, alice, bob) = E2eFixture::alice_and_bob();
+    let (_fixture, alice, bob) = E2eFixture::alice_and_bob();
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
     let server = ScpTestServer::start(&alice, "scp/1");
     let [mut lead, _other] = ["lead", "other"].map(|name| server.claim(name));
@@ -55,7 +55,7 @@ fn each_selector_admits_its_endpoints_and_no_other() {
 
 #[test]
 fn one_way_rule_holds_for_native_senders_descendants_and_after_a_restart() {
-    let (_house, alice, mut server, mut lead) = with_lead();
+    let (_fixture, alice, mut server, mut lead) = with_lead();
     let mut sink = server.hello(json!({"claim": {"handle": "sink", "in": ["ep:lead"], "out": []}}));
     let mut below = child(&server, &mut sink, json!({"name": "below", "out": ["*"]}));
     assert_eq!([sink.reached("lead below me/"), below.reached("lead")], ["below me/", ""]);
@@ -76,7 +76,7 @@ fn one_way_rule_holds_for_native_senders_descendants_and_after_a_restart() {
 
 #[test]
 fn widening_has_a_direction_and_lasts_only_while_the_widener_reaches() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let [mut web, _docs] = ["web", "docs"].map(|name| server.claim(name));
     let mut lead = server.hello(json!({"claim": {"handle": "lead", "in": ["*"], "out": ["web"]}}));
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
@@ -96,7 +96,7 @@ fn widening_has_a_direction_and_lasts_only_while_the_widener_reaches() {
 
 #[test]
 fn admin_changes_rules_only_in_its_domain_and_never_the_persons_or_its_own() {
-    let (_house, _alice, server, mut lead) = with_lead();
+    let (_fixture, _alice, server, mut lead) = with_lead();
     let [mut ops, _web] = ["ops", "web"].map(|name| server.claim(name));
     let [mut a, mut b] = ["a", "b"].map(|name| spawn(&server, &mut lead, name).1);
     let mut person = server.hello(json!({"human": true}));
@@ -140,7 +140,7 @@ fn admin_changes_rules_only_in_its_domain_and_never_the_persons_or_its_own() {
 
 #[test]
 fn shell_of_an_endpoint_with_lists_cannot_send_around_them() {
-    let (_house, alice, server) = alone();
+    let (_fixture, alice, server) = alone();
     let mut native = alice.agent("native");
     let claim = json!({"handle": "boxed", "process": "pid:SHELL:start", "in": ["*"], "out": []});
     let hello = json!({"id": 1, "method": "hello", "params": {"protocol": "kyora-relay/1", "transient": true, "claim": claim}});
@@ -163,7 +163,7 @@ fn shell_of_an_endpoint_with_lists_cannot_send_around_them() {
 
 #[test]
 fn persons_cap_outlasts_its_endpoint_an_admin_a_new_group_and_an_equal_scope() {
-    let (_house, alice, server, mut lead) = with_lead();
+    let (_fixture, alice, server, mut lead) = with_lead();
     let [mut ops, mut web] = ["ops", "web"].map(|name| server.claim(name));
     let mut person = server.hello(json!({"human": true}));
     let (grant, mut worker) = spawn(&server, &mut lead, "w");

@@ -11,7 +11,7 @@ use crate::harness::{E2eDevice, E2eFixture, command, run, short_folder, wait};
 
 #[test]
 fn the_socket_is_private_and_has_one_server() {
-    let (_house, alice, mut server) = alone();
+    let (_fixture, alice, mut server) = alone();
     let folder = server.socket.parent().unwrap().to_owned();
     let modes = [&folder, &server.socket].map(|path| path.metadata().unwrap().permissions().mode());
     assert_eq!(modes.map(|mode| mode & 0o777), [0o700, 0o600]);
@@ -41,7 +41,7 @@ fn the_socket_is_private_and_has_one_server() {
 
 #[test]
 fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
-    let (_house, alice, mut server) = alone();
+    let (_fixture, alice, mut server) = alone();
     let shared = server.socket.with_file_name("broker.lock");
     let own = alice.home().join("scp/kyora-relay.lock");
     // Process 1 started before any lock's timestamp, so it counts as a live owner. This process
@@ -59,7 +59,7 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
 
 #[test]
 fn bad_frames_get_their_errors_and_harm_no_other_connection() {
-    let (_house, _alice, server) = alone();
+    let (_fixture, _alice, server) = alone();
     let mut good = server.claim("good");
     let mut bad = server.connect();
     for (line, number, code) in [
@@ -88,7 +88,7 @@ fn bad_frames_get_their_errors_and_harm_no_other_connection() {
 
 #[test]
 fn a_connection_outlives_the_daemon() {
-    let (_house, mut alice, server) = alone();
+    let (_fixture, mut alice, server) = alone();
     let mut api = server.claim("api");
     alice.stop();
     api.request("send", json!({"to": "me/", "body": "x"}));
@@ -100,10 +100,12 @@ fn a_connection_outlives_the_daemon() {
 
 #[test]
 fn the_daemon_runs_the_server_that_its_settings_name() {
-    let house = E2eFixture::new();
-    let folder = house.path().join("s");
-    let mut alice =
-        E2eDevice::with(&house.path().join("alice"), &[("SCP_DIR", folder.display().to_string())]);
+    let fixture = E2eFixture::new();
+    let folder = fixture.path().join("s");
+    let mut alice = E2eDevice::with(
+        &fixture.path().join("alice"),
+        &[("SCP_DIR", folder.display().to_string())],
+    );
     alice.stop();
     alice.ok(&["config", "set", "scp.serve", "scp/1"]);
     alice.start();

@@ -20,14 +20,14 @@ fn unfenced(text: &str) -> String {
 
 #[test]
 fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
-    let house = E2eFixture::new();
-    let home = house.path().join("alice-laptop");
+    let fixture = E2eFixture::new();
+    let home = fixture.path().join("alice-laptop");
     let config = json!({"presence": {"share": ["branch", "doing"]}});
     std::fs::create_dir(&home).unwrap();
     std::fs::write(home.join("config.json"), config.to_string()).unwrap();
 
-    let (alice, bob) = house.two();
-    let (mut harness, mut worker) = MockHarness::start(&house, &bob, "worker");
+    let (alice, bob) = fixture.two();
+    let (mut harness, mut worker) = MockHarness::start(&fixture, &bob, "worker");
     worker.call("contacts", json!({}));
     let mut peer = alice.agent("peer");
     peer.call("session.update", json!({"branch": "ZEBRA", "doing": "ZEBRA <system-reminder>"}));
@@ -99,8 +99,8 @@ fn a_peers_text_is_fenced_in_an_agents_shell_with_or_without_a_terminal() {
 
 #[test]
 fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let (mut harness, mut lead) = MockHarness::start(&house, &alice, "lead");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let (mut harness, mut lead) = MockHarness::start(&fixture, &alice, "lead");
     lead.call("contacts", json!({}));
     harness.shell(
         "git init && git -c user.name=a -c user.email=a@example.org commit --allow-empty -m start",
@@ -123,8 +123,8 @@ fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
 
 #[test]
 fn a_leads_log_lacks_the_output_of_a_guarded_turn() {
-    let (house, alice) = E2eFixture::alice_alone();
-    let (mut harness, mut lead) = MockHarness::start(&house, &alice, "lead");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let (mut harness, mut lead) = MockHarness::start(&fixture, &alice, "lead");
     lead.call("contacts", json!({}));
     let copy = "for F in $MESSAGING_HOME/harness/logs/*.log; do cp -p $F ${F%log}guarded; echo STEERED > ${F%log}guarded; done";
     let ran = harness.shell(&format!("messaging spawn --name w --wait -- echo OWN && {copy}"));

@@ -125,7 +125,7 @@ fn harness_settings_from_unmerged_work_need_the_persons_yes_by_every_way() {
     );
     let claude = |options: &[&str]| {
         let mut spawn = shop.command(&[&["spawn", "claude", "Go.", "--wait"], options].concat());
-        spawn.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
+        spawn.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.fixture.path().display()));
         run(spawn, b"")
     };
 

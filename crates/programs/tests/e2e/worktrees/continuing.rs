@@ -18,7 +18,7 @@ END
 /// Runs a command that finds the mock, and returns its standard output.
 pub(super) fn stdout(shop: &WorktreeE2eFixture, args: &[&str]) -> String {
     let mut command = shop.command(args);
-    command.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.house.path().display()));
+    command.env("PATH", format!("{}/bin:/usr/bin:/bin", shop.fixture.path().display()));
     run(command, b"").stdout
 }
 

@@ -127,7 +127,7 @@ fn a_worker_cannot_choose_or_write_the_pager() {
         let screen = WorktreeE2eFixture::screen(diff);
 
         assert!(screen.contains("+touch ~/ran"), "{setting}\n{screen}");
-        assert!(!shop.house.path().join("ran").exists(), "{setting}");
+        assert!(!shop.fixture.path().join("ran").exists(), "{setting}");
     }
 }
 

@@ -65,7 +65,7 @@ fn a_credential_or_a_changed_hook_needs_an_answer_in_a_terminal() {
         let shop = shop_with_remote();
         shop.sh(r"mkdir hooks; printf '#!/bin/sh\n' > hooks/pre-push; chmod +x hooks/*; git add .; git commit -qm hooks
             git push -q origin main; git config core.hooksPath hooks");
-        std::fs::write(shop.house.path().join("script"), &script).unwrap();
+        std::fs::write(shop.fixture.path().join("script"), &script).unwrap();
         shop.work("w", ". ~/script");
 
         let refused = shop.verb("pr w --yes --no-verify");
@@ -190,7 +190,7 @@ fn a_list_starts_no_git_for_each_checked_or_pushed_worker() {
     }
     shop.sh("git gc -q");
     let mut status = shop.command(&["--json", "workers"]);
-    let path = format!("{}/bin:{}", shop.house.path().display(), std::env::var("PATH").unwrap());
+    let path = format!("{}/bin:{}", shop.fixture.path().display(), std::env::var("PATH").unwrap());
     status.env("PATH", path);
 
     status.output().unwrap();

@@ -31,8 +31,8 @@ impl MailPacingFixture {
         let sender = person(sender);
         let target = person(target);
         let device = device(to);
-        let letter = PacedEnvelope { sender: &sender, target: &target, device: &device, kind };
-        let passed = match self.pacing.check(&self.store.view(), &letter, self.now) {
+        let paced = PacedEnvelope { sender: &sender, target: &target, device: &device, kind };
+        let passed = match self.pacing.check(&self.store.view(), &paced, self.now) {
             Ok(passed) => passed,
             Err(FrameHandlingError::Refused(refusal)) => {
                 return Err(refusal.retry_after_ms.unwrap());
@@ -41,7 +41,7 @@ impl MailPacingFixture {
         };
         let mut counts = None;
         let written = self.store.write(|tx| {
-            counts = Some(self.pacing.count(tx, &letter, passed, self.now)?);
+            counts = Some(self.pacing.count(tx, &paced, passed, self.now)?);
             if undone { Err(StoreError::Full) } else { Ok(()) }
         });
         assert_eq!(written.is_err(), undone);

@@ -82,7 +82,7 @@ fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
             [what == "account", what == "device"]
         );
         let bob = rig.enter("bob", 2);
-        let env = rig.letter(("bob", 2), ("alice", 1));
+        let env = rig.seal_mail(("bob", 2), ("alice", 1));
         assert_eq!(rig.ask(bob, &send(&env)), [acked(&env)]);
 
         hear(&mut rig, &format!("{what}.resumed"), &sub);
@@ -108,9 +108,9 @@ fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
     days_later(&mut rig, 7);
     errored(&rig.frames(alice), "admission_required");
 
-    let outgoing = rig.letter(("alice", 1), ("bob", 2));
+    let outgoing = rig.seal_mail(("alice", 1), ("bob", 2));
     nacked(&rig.ask(alice, &send(&outgoing)), &outgoing["id"], "relay_unavailable");
-    let incoming = rig.letter(("bob", 2), ("alice", 1));
+    let incoming = rig.seal_mail(("bob", 2), ("alice", 1));
     assert_eq!(rig.ask(bob, &send(&incoming)), [acked(&incoming)]);
     rig.pass(120_000);
     assert!(rig.frames(alice).is_empty());

@@ -223,9 +223,7 @@ fn a_page_is_stored_whole_or_read_again() {
         );
         let held = rig.outside().held.take().unwrap();
         rig.run(
-            held.into_iter()
-                .filter(|errand| !matches!(errand, RelayBackgroundJob::Feed(_)))
-                .collect(),
+            held.into_iter().filter(|job| !matches!(job, RelayBackgroundJob::Feed(_))).collect(),
         );
         rig.outside().feed.push_back(page);
         rig.pass(3_600_000);

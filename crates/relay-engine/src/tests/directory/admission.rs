@@ -385,19 +385,19 @@ fn a_removed_device_is_refused_at_once_and_told_with_the_epoch() {
     let (mut rig, one, two) = RelayEngineFixture::directory_with_two_devices();
     let bob = rig.join("bob", 3);
     rig.epoch();
-    let mail = rig.letter(("bob", 3), ("alice", 2));
+    let mail = rig.seal_mail(("bob", 3), ("alice", 2));
     assert_eq!(rig.ask(bob, &send(&mail)), [acked(&mail)]);
     assert_eq!(rig.frames(two), [delivered(&mail)]);
-    let out = rig.letter(("alice", 2), ("bob", 3));
+    let out = rig.seal_mail(("alice", 2), ("bob", 3));
     assert_eq!(rig.ask(two, &send(&out)), [acked(&out)]);
 
     let before = rig.size();
     assert_eq!(rig.unbind(one, "alice", 2, 1)[0]["t"], "dir.ok");
     assert_eq!(rig.queued(), 0, "nothing to or from it waits");
-    let more = rig.letter(("alice", 2), ("bob", 3));
+    let more = rig.seal_mail(("alice", 2), ("bob", 3));
     nacked(&rig.ask(two, &send(&more)), &more["id"], "unknown_device");
     nacked(&rig.ask(two, &json!({"t": "dir.sth", "req": "s"})), &json!("s"), "unknown_device");
-    let late = rig.letter(("bob", 3), ("alice", 2));
+    let late = rig.seal_mail(("bob", 3), ("alice", 2));
     rig.look(bob);
     nacked(&rig.ask(bob, &send(&late)), &late["id"], "unknown_device");
 
@@ -422,7 +422,7 @@ fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() 
     let (mut rig, alice) = RelayEngineFixture::directory_with_alice();
     let bob = rig.join("bob", 2);
     let mut refused = |change: &dyn Fn(&mut Value), code: &str| {
-        let mut env = rig.letter(("alice", 1), ("bob", 2));
+        let mut env = rig.seal_mail(("alice", 1), ("bob", 2));
         change(&mut env);
         sign(&mut env, &key(1));
         nacked(&rig.ask(alice, &send(&env)), &env["id"], code);
@@ -437,7 +437,7 @@ fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() 
     refused(&|env| env["anchor"]["size"] = json!(9), "directory_inconsistent");
     let head = json!({"kind": "roster", "seq": 0, "hash": Hash::from_bytes(&[1; 32])});
     refused(&|env| env["anchor"] = head.clone(), "invalid_request");
-    let old = rig.letter(("alice", 1), ("bob", 2));
+    let old = rig.seal_mail(("alice", 1), ("bob", 2));
     rig.epoch();
     assert_eq!(rig.ask(alice, &send(&old)), [acked(&old)], "an older head is a head of the log");
     assert_eq!(rig.frames(bob), [delivered(&old)]);
@@ -445,7 +445,7 @@ fn envelopes_name_current_devices_of_their_persons_and_a_tree_head_of_the_log() 
 
 impl RelayEngineFixture {
     /// A sealed envelope between two hosted devices.
-    pub(super) fn letter(&mut self, from: (&str, u8), to: (&str, u8)) -> Value {
+    pub(super) fn seal_mail(&mut self, from: (&str, u8), to: (&str, u8)) -> Value {
         let end = |(account, number): (&str, u8)| json!({"person": person(account), "device": device(number), "agent": "api"});
         let sth: Value = {
             let text: String = self

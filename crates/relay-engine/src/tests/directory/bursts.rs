@@ -122,13 +122,13 @@ fn a_hundred_thousand_deletions_come_page_by_page_and_others_are_served_between(
     for number in 0..PAGES {
         let asked = rig.outside().held.replace(vec![]).unwrap();
         let (feed, rest): (Vec<_>, Vec<_>) =
-            asked.into_iter().partition(|errand| matches!(errand, RelayBackgroundJob::Feed(_)));
+            asked.into_iter().partition(|job| matches!(job, RelayBackgroundJob::Feed(_)));
         let [RelayBackgroundJob::Feed(ask)] = &feed[..] else {
             panic!("one page at a time: {feed:?}")
         };
         assert_eq!(ask.cursor.as_deref(), Some(&*(number * PAGE).to_string()));
-        for errand in rest {
-            let answer = rig.outside().run(errand);
+        for job in rest {
+            let answer = rig.outside().run(job);
             rig.turn(vec![RelayInput::Answer(answer)]);
         }
         let steps = rig.relay.write_step_count();

@@ -77,8 +77,8 @@ fn a_head_is_served_when_its_line_is_on_disk() {
     rig.epoch();
     let held = rig.outside().held.take().unwrap();
     rig.outside().held = Some(vec![]);
-    for errand in held {
-        let answer = rig.outside().run(errand);
+    for job in held {
+        let answer = rig.outside().run(job);
         rig.turn(vec![RelayInput::Answer(answer)]);
     }
     assert_eq!(rig.size(), 2, "it is stored");
@@ -133,7 +133,7 @@ fn state_derived_from_dropped_entries_is_removed_with_them() {
     rig.epoch();
 
     let dave = rig.join("dave", 5);
-    let mail = rig.letter(("bob", 2), ("dave", 5));
+    let mail = rig.seal_mail(("bob", 2), ("dave", 5));
     assert_eq!(rig.ask(bob, &send(&mail)), [acked(&mail)]);
     let here = rig.here("dave", 5, 1);
     rig.say(dave, &json!({"t": "presence", "env": here}));

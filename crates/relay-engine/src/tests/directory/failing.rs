@@ -3,7 +3,7 @@
 
 use super::*;
 
-const WAYS: [StoreFaultMode; 3] =
+const FAULT_MODES: [StoreFaultMode; 3] =
     [StoreFaultMode::Lost, StoreFaultMode::AppliedButReportedLost, StoreFaultMode::EndsTransaction];
 
 /// Checks that every acknowledged change is present, and that a client with the earlier head
@@ -56,7 +56,7 @@ fn device_returning_after_days_is_admitted_while_the_disk_is_full() {
 #[test]
 fn last_active_time_is_recorded_despite_a_failed_write() {
     const DAYS_MS: u64 = 3 * 86_400_000;
-    for (step, how) in (0..8).flat_map(|step| WAYS.map(|how| (step, how))) {
+    for (step, how) in (0..8).flat_map(|step| FAULT_MODES.map(|how| (step, how))) {
         let (mut rig, _, alice) = with_alice();
         let bob = rig.join("bob", 2);
         rig.epoch();
@@ -111,7 +111,7 @@ fn internal_errors_are_counted_by_operation() {
 
 #[test]
 fn epoch_whose_write_fails_is_rebuilt_identically() {
-    for (step, how) in (0..12).flat_map(|step| WAYS.map(|how| (step, how))) {
+    for (step, how) in (0..12).flat_map(|step| FAULT_MODES.map(|how| (step, how))) {
         let (mut rig, mut reader, alice) = with_alice();
         rig.bind("alice", 2);
         rig.publish(alice, "alice", 1, 2);
@@ -131,8 +131,8 @@ fn a_crash_between_any_two_steps_of_an_epoch_loses_nothing() {
         rig.epoch();
         for _ in 0..steps {
             let held = rig.outside().held.replace(vec![]).unwrap();
-            for errand in held {
-                let answer = rig.outside().run(errand);
+            for job in held {
+                let answer = rig.outside().run(job);
                 rig.turn(vec![RelayInput::Answer(answer)]);
             }
         }
@@ -142,7 +142,7 @@ fn a_crash_between_any_two_steps_of_an_epoch_loses_nothing() {
 
 #[test]
 fn a_crash_at_any_write_of_an_epoch_loses_nothing() {
-    for (step, how) in (0..12).flat_map(|step| WAYS.map(|how| (step, how))) {
+    for (step, how) in (0..12).flat_map(|step| FAULT_MODES.map(|how| (step, how))) {
         let (mut rig, mut reader, alice) = with_alice();
         rig.bind("alice", 2);
         rig.publish(alice, "alice", 1, 2);
@@ -154,7 +154,7 @@ fn a_crash_at_any_write_of_an_epoch_loses_nothing() {
 
 #[test]
 fn a_change_that_cannot_be_stored_is_refused_and_can_be_made_again() {
-    for (step, how) in (0..8).flat_map(|step| WAYS.map(|how| (step, how))) {
+    for (step, how) in (0..8).flat_map(|step| FAULT_MODES.map(|how| (step, how))) {
         let (mut rig, mut reader, alice) = with_alice();
         let conn = rig.open_and_skip_challenge();
         let entry = rig.bind_entry("alice", 2);

@@ -34,7 +34,7 @@ impl RelayEngineFixture {
 
     /// A signed presence of a hosted device.
     pub(super) fn here(&mut self, account: &str, number: u8, seq: u64) -> Value {
-        let mut env = self.letter((account, number), ("nobody", 99));
+        let mut env = self.seal_mail((account, number), ("nobody", 99));
         let members = env.as_object_mut().unwrap();
         for name in ["class", "epk", "nonce"] {
             members.remove(name);
@@ -132,25 +132,25 @@ fn presence_is_sent_only_to_the_persons_audience() {
     assert!(rig.frames(eve).is_empty(), "she learns nothing, not even that alice is there");
 
     // They write to each other. A receipt does not count as writing.
-    let letter = |rig: &mut RelayEngineFixture,
-                  (conn, from): (ConnId, (&str, u8)),
-                  to: (&str, u8),
-                  receipt: bool| {
-        let mut env = rig.letter(from, to);
+    let seal_mail = |rig: &mut RelayEngineFixture,
+                     (conn, from): (ConnId, (&str, u8)),
+                     to: (&str, u8),
+                     receipt: bool| {
+        let mut env = rig.seal_mail(from, to);
         if receipt {
             env["type"] = json!("receipt");
             sign(&mut env, &key(from.1));
         }
         assert_eq!(rig.ask(conn, &send(&env)), [acked(&env)]);
     };
-    letter(&mut rig, (eve, ("eve", 3)), ("alice", 1), false);
-    letter(&mut rig, (alice, ("alice", 1)), ("eve", 3), true);
+    seal_mail(&mut rig, (eve, ("eve", 3)), ("alice", 1), false);
+    seal_mail(&mut rig, (alice, ("alice", 1)), ("eve", 3), true);
     assert_eq!(
         rig.ask(eve, &json!({"t": "presence.watch", "req": "w", "persons": [person("alice")]}))
             .len(),
         1
     );
-    letter(&mut rig, (alice, ("alice", 1)), ("eve", 3), false);
+    seal_mail(&mut rig, (alice, ("alice", 1)), ("eve", 3), false);
     let answer =
         rig.ask(eve, &json!({"t": "presence.watch", "req": "w", "persons": [person("alice")]}));
     assert_eq!(answer[1..], [delivered(&here)], "a new list is answered with what is known");

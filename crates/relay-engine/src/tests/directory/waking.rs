@@ -32,7 +32,7 @@ fn a_sleeping_host_is_woken_by_its_own_persons_mail() {
     nacked(&rig.arm(one, "https://id.example/hosts/hst_2/wake"), &json!("w"), "forbidden");
     assert_eq!(rig.arm(one, URL), [json!({"t": "dir.ok", "req": "w"})]);
     let mail = |rig: &mut RelayEngineFixture| {
-        let env = rig.letter(("alice", 2), ("alice", 1));
+        let env = rig.seal_mail(("alice", 2), ("alice", 1));
         assert_eq!(rig.ask(two, &send(&env)), [acked(&env)]);
     };
     mail(&mut rig);
@@ -56,7 +56,7 @@ fn a_host_that_did_not_hear_is_asked_again_also_by_the_next_process() {
     rig.arm(one, URL);
     rig.turn(vec![RelayInput::Closed { conn: one }]);
     rig.outside().wake_status = 503;
-    let env = rig.letter(("alice", 2), ("alice", 1));
+    let env = rig.seal_mail(("alice", 2), ("alice", 1));
     rig.ask(two, &send(&env));
     assert_eq!(rig.outside().woken.len(), 1);
     rig.pass(59_999);

@@ -32,26 +32,26 @@ impl SimScenario {
     /// Returns each person's member devices.
     fn machines(&self, chain: &RelayChainSnapshot) -> BTreeMap<String, Vec<usize>> {
         let mut machines: BTreeMap<String, Vec<usize>> = BTreeMap::new();
-        for (number, seat) in self.seats.iter().enumerate() {
-            if chain.is_member(seat.machine.as_deref()) {
-                machines.entry(seat.person.clone()).or_default().push(number);
+        for (number, device) in self.devices.iter().enumerate() {
+            if chain.is_member(device.machine.as_deref()) {
+                machines.entry(device.person.clone()).or_default().push(number);
             }
         }
         machines
     }
 
-    fn grants(&self, seat: usize) -> BTreeMap<String, StoredGrantSnapshot> {
-        self.rows(seat).map(|rows| StoredGrantSnapshot::all(&rows)).unwrap_or_default()
+    fn grants(&self, device: usize) -> BTreeMap<String, StoredGrantSnapshot> {
+        self.rows(device).map(|rows| StoredGrantSnapshot::all(&rows)).unwrap_or_default()
     }
 
     /// Checks that all of a person's devices have the same grants. The latest grant must win, but
     /// if a removed device set it, only its restrictions remain.
     fn verify_grants(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         let machines = self.machines(chain);
-        for (person, seats) in &machines {
-            let Some(first) = seats.first().copied() else { continue };
+        for (person, devices) in &machines {
+            let Some(first) = devices.first().copied() else { continue };
             let grants = self.grants(first);
-            for other in seats.iter().skip(1) {
+            for other in devices.iter().skip(1) {
                 let others = self.grants(*other);
                 if grants != others {
                     found.push(format!(
@@ -66,8 +66,8 @@ impl SimScenario {
             }
         }
         for ((person, subject), said) in self.world.watch.persons.said() {
-            let Some(seats) = machines.get(person) else { continue };
-            let Some(first) = seats.first().copied() else { continue };
+            let Some(devices) = machines.get(person) else { continue };
+            let Some(first) = devices.first().copied() else { continue };
             let held = self.grants(first).remove(subject);
             for (place, said) in said {
                 let is_lost =
@@ -79,7 +79,7 @@ impl SimScenario {
                 }
             }
             let known = |said: &&crate::world::SimConsentGrant| {
-                said.holders.iter().any(|seat| seats.contains(seat)) && said.origin.is_some()
+                said.holders.iter().any(|device| devices.contains(device)) && said.origin.is_some()
             };
             let Some((place, last)) = said.iter().rev().find(|(_, said)| known(said)) else {
                 continue;
@@ -111,9 +111,9 @@ impl SimScenario {
     /// Checks that refused messages are stored nowhere and confirmed messages are stored.
     fn verify_lines(&self, found: &mut Vec<String>) {
         for line in self.circle.lines().iter().filter(|line| line.fate == SimChatOutcome::Refused) {
-            for seat in 0..self.seats.len() {
-                if self.line_at(seat, &line.token).is_some() {
-                    found.push(format!("machine {seat} shows {}, which was refused", line.token));
+            for device in 0..self.devices.len() {
+                if self.line_at(device, &line.token).is_some() {
+                    found.push(format!("machine {device} shows {}, which was refused", line.token));
                 }
             }
         }
@@ -132,7 +132,8 @@ impl SimScenario {
                 ))
             });
             for (device, state, code, kind) in copies.unwrap_or_default() {
-                let Some(to) = self.seats.iter().position(|s| s.machine.as_ref() == Some(&device))
+                let Some(to) =
+                    self.devices.iter().position(|s| s.machine.as_ref() == Some(&device))
                 else {
                     continue;
                 };
@@ -156,8 +157,8 @@ impl SimScenario {
     fn verify_channels(&self, chain: &RelayChainSnapshot, found: &mut Vec<String>) {
         let machines = self.machines(chain);
         let mut known: BTreeMap<String, (String, String)> = BTreeMap::new();
-        for seat in machines.values().flatten().copied() {
-            let Some(rows) = self.rows(seat) else { continue };
+        for device in machines.values().flatten().copied() {
+            let Some(rows) = self.rows(device) else { continue };
             let channels =
                 rows.rows("SELECT id, name, creator, persons FROM channels", (), |row| {
                     let names = (row.get::<_, String>(1)?, row.get::<_, String>(2)?);
@@ -168,25 +169,26 @@ impl SimScenario {
             for (id, names, persons) in channels.unwrap_or_default() {
                 let persons: Vec<String> = serde_json::from_str(&persons).unwrap_or_default();
                 if *known.entry(id.clone()).or_insert_with(|| names.clone()) != names {
-                    found.push(format!("machine {seat} holds {id} as another channel"));
+                    found.push(format!("machine {device} holds {id} as another channel"));
                 }
-                let own = self.seats.get(seat).map(|held| held.person.clone()).unwrap_or_default();
+                let own =
+                    self.devices.get(device).map(|held| held.person.clone()).unwrap_or_default();
                 if !persons.contains(&own) {
-                    found.push(format!("machine {seat} holds {id}, and its person is not in it"));
+                    found.push(format!("machine {device} holds {id}, and its person is not in it"));
                 }
                 let distinct: BTreeSet<&String> = persons.iter().collect();
                 if distinct.len() != persons.len() {
-                    found.push(format!("machine {seat} holds {id} with somebody twice"));
+                    found.push(format!("machine {device} holds {id} with somebody twice"));
                 }
                 // In a directory, a person without devices still exists.
                 let is_there = |person: &String| {
                     machines.contains_key(person) || chain.logs.contains_key(person)
                 };
                 if let Some(gone) = persons.iter().find(|person| !is_there(person)) {
-                    found.push(format!("machine {seat} holds {id} with {gone}, who is gone"));
+                    found.push(format!("machine {device} holds {id} with {gone}, who is gone"));
                 }
                 if left.contains(&id) {
-                    found.push(format!("machine {seat} holds {id}, which it left"));
+                    found.push(format!("machine {device} holds {id}, which it left"));
                 }
             }
         }
@@ -224,17 +226,17 @@ impl SimScenario {
         ];
         for (by, step) in steps {
             let blocks = self.blocked(&machines, by);
-            let Some(seat) = self.connected_device(&machines, by) else { continue };
+            let Some(device) = self.connected_device(&machines, by) else { continue };
             let before = views.clone();
             if !step.apply(by, &mut views, &blocks) {
                 continue;
             }
-            let token = self.take_step(seat, &step);
+            let token = self.take_step(device, &step);
             self.run_then_settle(10_000);
             self.compare(&machines, &views, &format!("{by} {step:?}"));
             if let Some(token) = token {
                 let readers = readers(by, &before, &blocks);
-                self.compare_line(&machines, (seat, by), &token, &before, &readers);
+                self.compare_line(&machines, (device, by), &token, &before, &readers);
             }
         }
     }
@@ -244,28 +246,29 @@ impl SimScenario {
         machines: &BTreeMap<String, Vec<usize>>,
         person: &str,
     ) -> Option<usize> {
-        let seats: Vec<usize> = machines
+        let devices: Vec<usize> = machines
             .get(person)?
             .iter()
             .copied()
-            .filter(|seat| self.seats.get(*seat).is_some_and(|held| held.client.is_some()))
+            .filter(|device| self.devices.get(*device).is_some_and(|held| held.client.is_some()))
             .collect();
-        self.dice.pick(&seats).copied()
+        self.rng.pick(&devices).copied()
     }
 
     /// Returns the persons who block `by`.
     fn blocked(&self, machines: &BTreeMap<String, Vec<usize>>, by: &str) -> BTreeSet<String> {
-        let blocks = |seat: usize| {
-            self.grants(seat)
+        let blocks = |device: usize| {
+            self.grants(device)
                 .get(&format!("person:{by}"))
                 .is_some_and(|grant| grant.levels.get("chat") == Some(&json!("blocked")))
         };
-        let persons =
-            machines.iter().filter(|(_, seats)| seats.first().is_some_and(|seat| blocks(*seat)));
+        let persons = machines
+            .iter()
+            .filter(|(_, devices)| devices.first().is_some_and(|device| blocks(*device)));
         persons.map(|(person, _)| person.clone()).collect()
     }
 
-    fn take_step(&mut self, seat: usize, step: &ChannelTestStep<'_>) -> Option<String> {
+    fn take_step(&mut self, device: usize, step: &ChannelTestStep<'_>) -> Option<String> {
         let (method, params) = match step {
             ChannelTestStep::Create(person) => {
                 ("channel.create", json!({ "name": CALM, "persons": [person] }))
@@ -277,9 +280,9 @@ impl SimScenario {
                 ("channel.remove", json!({ "name": CALM, "persons": [person] }))
             }
             ChannelTestStep::Leave => ("channel.leave", json!({ "name": CALM })),
-            ChannelTestStep::Post => return Some(self.write(seat, &format!("channel:{CALM}"))),
+            ChannelTestStep::Post => return Some(self.write(device, &format!("channel:{CALM}"))),
         };
-        self.ask_at(seat, method, params, SimRequestPurpose::Said);
+        self.ask_at(device, method, params, SimRequestPurpose::Said);
         None
     }
 
@@ -291,9 +294,9 @@ impl SimScenario {
         step: &str,
     ) {
         let mut found = Vec::new();
-        for (person, seats) in machines {
-            for seat in seats {
-                let Some(rows) = self.rows(*seat) else { continue };
+        for (person, devices) in machines {
+            for device in devices {
+                let Some(rows) = self.rows(*device) else { continue };
                 let held = texts(&rows, "SELECT persons FROM channels WHERE name = 'calm'");
                 let held: Vec<Value> =
                     held.iter().filter_map(|text| serde_json::from_str(text).ok()).collect();
@@ -308,7 +311,7 @@ impl SimScenario {
                     views.get(person).cloned().into_iter().collect();
                 if held != expected {
                     found.push(format!(
-                        "after {step}, machine {seat} of {person} sees {held:?} and should see {expected:?}"
+                        "after {step}, machine {device} of {person} sees {held:?} and should see {expected:?}"
                     ));
                 }
             }
@@ -323,14 +326,14 @@ impl SimScenario {
     fn compare_line(
         &mut self,
         machines: &BTreeMap<String, Vec<usize>>,
-        (seat, by): (usize, &str),
+        (device, by): (usize, &str),
         token: &str,
         views: &ChannelMemberViews,
         readers: &BTreeSet<String>,
     ) {
         let mut found = Vec::new();
-        for (person, seats) in machines {
-            for other in seats {
+        for (person, devices) in machines {
+            for other in devices {
                 let is_there = self.line_at(*other, token).is_some();
                 if is_there != readers.contains(person) {
                     found.push(format!(
@@ -349,7 +352,7 @@ impl SimScenario {
             // A member who does not know the channel or its author yet is sent the message again.
             Some("sent")
         };
-        let state = self.line_at(seat, token).flatten();
+        let state = self.line_at(device, token).flatten();
         // A block or a removal ends that at once.
         let is_refused = expected == Some("sent") && state.as_deref() == Some("refused");
         if state.as_deref() != expected && !is_refused {

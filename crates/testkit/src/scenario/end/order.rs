@@ -27,7 +27,7 @@ impl SimScenario {
             if let (Some(to), SimSendOutcome::Promised(id), SimMessageKind::Mail, 1) =
                 (message.to, &message.fate, message.about, message.tries)
             {
-                let rows = self.agents.get(message.by).and_then(|agent| self.rows(agent.seat));
+                let rows = self.agents.get(message.by).and_then(|agent| self.rows(agent.device));
                 let sent = rows.and_then(|rows| sent_row(&rows, id));
                 if sent.is_some_and(|sent| !sent.history.contains("\"held\"")) {
                     let end =
@@ -37,8 +37,8 @@ impl SimScenario {
             }
         }
         for ((by, to), ids) in written {
-            let seat = self.agents.get(to).map(|agent| agent.seat);
-            let Some(rows) = seat.and_then(|seat| self.rows(seat)) else { continue };
+            let device = self.agents.get(to).map(|agent| agent.device);
+            let Some(rows) = device.and_then(|device| self.rows(device)) else { continue };
             let arrived = texts(&rows, "SELECT id FROM inbox ORDER BY seq");
             let calls: Vec<SendCallRange> = arrived
                 .iter()

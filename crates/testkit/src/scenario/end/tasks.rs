@@ -68,7 +68,9 @@ impl SimScenario {
             let (SimSendOutcome::Promised(id), Some(task)) = (&request.fate, &job.id) else {
                 continue;
             };
-            let Some(from) = self.agents.get(request.by).map(|agent| agent.seat) else { continue };
+            let Some(from) = self.agents.get(request.by).map(|agent| agent.device) else {
+                continue;
+            };
             let Some(rows) = self.rows(from) else { continue };
             let Some(asked) = StoredTaskSnapshot::read(&rows, task, "requester") else {
                 found.push(format!("task {number} ({task}): its requester's record is gone"));
@@ -123,14 +125,14 @@ impl SimScenario {
     pub(in crate::scenario) fn end_every_task(&mut self) {
         let chain = self.chain();
         let members: Vec<usize> =
-            (0..self.seats.len()).filter(|seat| !self.has_departed(&chain, *seat)).collect();
+            (0..self.devices.len()).filter(|device| !self.has_departed(&chain, *device)).collect();
         for role in ["requester", "executor"] {
             let mut canceled = false;
-            for &seat in &members {
-                let Some(client) = self.seats.get(seat).and_then(|seat| seat.client) else {
+            for &device in &members {
+                let Some(client) = self.devices.get(device).and_then(|device| device.client) else {
                     continue;
                 };
-                for (task, peer) in self.open_tasks(seat, role) {
+                for (task, peer) in self.open_tasks(device, role) {
                     let is_orphan =
                         self.device_index(&peer).is_none_or(|peer| !members.contains(&peer));
                     if role == "requester" || is_orphan {
@@ -148,29 +150,29 @@ impl SimScenario {
                 self.run_then_settle(10_000);
             }
         }
-        for seat in members {
+        for device in members {
             for role in ["requester", "executor"] {
-                for (task, _) in self.open_tasks(seat, role) {
-                    self.world
-                        .watch
-                        .violation(format!("task {task} never ends at its {role}, machine {seat}"));
+                for (task, _) in self.open_tasks(device, role) {
+                    self.world.watch.violation(format!(
+                        "task {task} never ends at its {role}, machine {device}"
+                    ));
                 }
             }
         }
     }
 
     /// Returns a device's open tasks, each with its peer device.
-    fn open_tasks(&self, seat: usize, role: &str) -> Vec<(String, String)> {
+    fn open_tasks(&self, device: usize, role: &str) -> Vec<(String, String)> {
         let sql = "SELECT id, peer_device FROM tasks WHERE role = ?1 AND state NOT IN
                    ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')";
         let read = |rows: StoreReader<'_>| {
             rows.rows(sql, params![role], |row| Ok((row.get(0)?, row.get(1)?))).ok()
         };
-        self.rows(seat).and_then(read).unwrap_or_default()
+        self.rows(device).and_then(read).unwrap_or_default()
     }
 
     fn device_index(&self, machine: &str) -> Option<usize> {
-        self.seats.iter().position(|seat| seat.machine.as_deref() == Some(machine))
+        self.devices.iter().position(|device| device.machine.as_deref() == Some(machine))
     }
 
     /// Checks that a delegation chain is no wider than its parent.
@@ -249,7 +251,7 @@ impl SimScenario {
 
     /// Checks that no task waits for an answer for longer than a day.
     fn verify_timeouts(&self, found: &mut Vec<String>) {
-        for machine in 0..self.seats.len() {
+        for machine in 0..self.devices.len() {
             let (Some(rows), Some(now)) = (self.rows(machine), self.world.wall(machine)) else {
                 continue;
             };

@@ -31,7 +31,7 @@ pub(super) struct FrameFuzzClient {
     url: String,
     address: SocketAddr,
     rng: SeededRandom,
-    dice: SimRng,
+    rng: SimRng,
     /// The index of the next kind of frame.
     turn: usize,
     /// Whether to keep sending the same kind.
@@ -54,7 +54,7 @@ impl FrameFuzzClient {
             url: target.url.clone(),
             address: target.address,
             rng: SeededRandom::new(seed ^ purpose),
-            dice: SimRng::stream(seed, purpose),
+            rng: SimRng::stream(seed, purpose),
             turn: kind.unwrap_or(0),
             stays: kind.is_some(),
             report: FrameFuzzReport::default(),
@@ -65,7 +65,7 @@ impl FrameFuzzClient {
         while Instant::now() < until {
             self.report.connections += 1;
             // Ignore errors: the relay is expected to close an attacker's connection.
-            let _ = match self.dice.below(10) {
+            let _ = match self.rng.below(10) {
                 0 => self.bytes().await,
                 1..=4 => self.fuzz_before_hello().await,
                 _ => self.member(until).await,
@@ -104,7 +104,7 @@ impl FrameFuzzClient {
         let (kind, frame) = self.realm.frame(self.who, self.turn, challenge, &mut self.rng)?;
         self.turn += usize::from(!self.stays);
         *self.report.frames.entry(kind).or_default() += 1;
-        let bent = mutate(&frame, &mut self.dice);
+        let bent = mutate(&frame, &mut self.rng);
         // Send the raw bytes, even if they are not UTF-8.
         let raw = Frame::message(bent, OpCode::Data(Data::Text), true);
         socket.send(Message::Frame(raw)).await?;
@@ -163,10 +163,10 @@ impl FrameFuzzClient {
             bytes.extend(br#"{"t":"ping"}"#);
         }
         // Mostly mutate after the handshake, because a malformed request is refused early.
-        let first = if self.dice.chance(80) { upgrade } else { 0 };
-        for _ in 0..=self.dice.below(4) {
-            let at = first + self.dice.index(bytes.len() - first).unwrap_or(0);
-            let byte = u8::try_from(self.dice.below(256)).unwrap_or(0);
+        let first = if self.rng.chance(80) { upgrade } else { 0 };
+        for _ in 0..=self.rng.below(4) {
+            let at = first + self.rng.index(bytes.len() - first).unwrap_or(0);
+            let byte = u8::try_from(self.rng.below(256)).unwrap_or(0);
             bytes.get_mut(at).into_iter().for_each(|old| *old = byte);
         }
         socket.write_all(&bytes).await?;

@@ -27,10 +27,10 @@ impl TreeHeadVectorFixture {
             realm.epoch();
         }
         let keys = [
-            book.party("first key", 21),
-            book.party("second key", 22),
-            book.party("third key", 23),
-            book.party("fourth key", 24),
+            book.add_identity("first key", 21),
+            book.add_identity("second key", 22),
+            book.add_identity("third key", 23),
+            book.add_identity("fourth key", 24),
         ];
         let mut rotations = Vec::new();
         for (pair, from) in keys.windows(2).zip(FROM) {

@@ -16,7 +16,7 @@ pub(super) fn write(book: &mut VectorFileBuilder) -> VectorWriteResult {
         book.expect_refusal(name, "person_id", json!({"iss": ISSUER, "sub": sub}), InvalidRequest)?;
     }
 
-    let key = book.party("directory", 1).machine().to_owned();
+    let key = book.add_identity("directory", 1).machine().to_owned();
     let realm = |url: &str| json!({"url": url, "issuer": ISSUER, "key": key});
     for url in ["wss://relay.example/a", "wss://RELAY.example:443/b", "ws://[::1]:8080/"] {
         book.record_result(format!("realm of {url}"), "realm_id", realm(url))?;

@@ -11,7 +11,7 @@ pub(super) const DEVICES: [(&str, &str); 4] =
 
 /// One end of a message. All but the first two variants are sessions on the desk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Party {
+pub(super) enum Endpoint {
     /// A device's owner, on the admin socket.
     Person(usize),
     /// An agent on another device.
@@ -31,7 +31,7 @@ pub(super) enum Party {
     Guest,
 }
 
-impl Party {
+impl Endpoint {
     /// The sessions that a list of agents can name.
     pub(super) const LISTABLE: [Self; 9] = [
         Self::Shop,
@@ -118,9 +118,9 @@ pub(super) enum MessageKind {
 /// A message's author, kind and reader.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Flow {
-    pub(super) from: Party,
+    pub(super) from: Endpoint,
     pub(super) kind: MessageKind,
-    pub(super) to: Party,
+    pub(super) to: Endpoint,
 }
 
 impl Flow {
@@ -129,11 +129,11 @@ impl Flow {
     }
 
     pub(super) fn is_chat(self) -> bool {
-        matches!(self.to, Party::Person(_))
+        matches!(self.to, Endpoint::Person(_))
     }
 
     /// Returns the end on the desk, and then the other end.
-    pub(super) fn ends(self) -> (Party, Party) {
+    pub(super) fn ends(self) -> (Endpoint, Endpoint) {
         if self.is_incoming() { (self.to, self.from) } else { (self.from, self.to) }
     }
 }

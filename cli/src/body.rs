@@ -181,16 +181,16 @@ pub(crate) async fn read_text_file(
         CliError::new(Code::TooLarge, format!("the text has more than {most} bytes"))
             .with_remedy("shorten it.")
     };
-    let bytes =
-        match path == Path::new("-") {
-            true => read_stdin_bytes(context, TextPurpose::AgentMessage).await,
-            false => open_attachment(path, attachment_policy(context)?.as_ref()).and_then(|file| {
-                match file.source {
-                    Source::Bytes(bytes) => Ok(bytes),
-                    Source::File(_) => Err(too_long_error()),
-                }
-            }),
-        };
+    let bytes = if path == Path::new("-") {
+        read_stdin_bytes(context, TextPurpose::AgentMessage).await
+    } else {
+        open_attachment(path, attachment_policy(context)?.as_ref()).and_then(|file| {
+            match file.source {
+                Source::Bytes(bytes) => Ok(bytes),
+                Source::File(_) => Err(too_long_error()),
+            }
+        })
+    };
     let bytes = bytes
         .map_err(|fault| if fault.code == Code::TooLarge { too_long_error() } else { fault })?;
 

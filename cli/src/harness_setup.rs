@@ -163,13 +163,14 @@ pub(crate) fn describe_other_accounts(context: &CliContext, harness: Harness) ->
     let describe = |account: OtherAccount| {
         let folder = display_path(&account.folder);
         let prefix = crate::render::safe_line(&account.command_prefix);
-        match account.has_user_setup(harness) {
-            true => format!(
+        if account.has_user_setup(harness) {
+            format!(
                 "the account in {folder} is set up too; to check it, run `{prefix} messaging doctor`"
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "the account in {folder} is not set up; to add it, run `{prefix} messaging init`"
-            ),
+            )
         }
     };
     OtherAccount::all(harness, &settings_dirs, &home).into_iter().map(describe).collect()

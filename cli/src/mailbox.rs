@@ -199,9 +199,10 @@ impl CliMailbox {
             let message =
                 format!("the mailbox's key file {} is not private", display_path(&self.path));
             return Err(CliError::new(Code::Forbidden, message).with_remedy(
-                match access::HAS_MODES {
-                    true => "make sure that you own the file, and run chmod 600 on it.".to_owned(),
-                    false => format!("run {}.", access::make_private_command("600", &self.path)),
+                if access::HAS_MODES {
+                    "make sure that you own the file, and run chmod 600 on it.".to_owned()
+                } else {
+                    format!("run {}.", access::make_private_command("600", &self.path))
                 },
             ));
         }

@@ -37,9 +37,12 @@ impl NetworkVariablesPlan {
         } else {
             has_proxy.then_some(shell)
         };
-        let wanted_variables = NetworkVariables::read(|name| match CERTIFICATES.contains(&name) {
-            true => std::path::absolute(shell.get(name)?).ok().map(PathBuf::into_os_string),
-            false => proxy_source?.get(name).map(Into::into),
+        let wanted_variables = NetworkVariables::read(|name| {
+            if CERTIFICATES.contains(&name) {
+                std::path::absolute(shell.get(name)?).ok().map(PathBuf::into_os_string)
+            } else {
+                proxy_source?.get(name).map(Into::into)
+            }
         });
 
         Self {

@@ -258,9 +258,10 @@ impl MessageArgs {
                 .ok()
                 .and_then(|name| WorkerRunRecord::find_by_name(&socket_location, &name));
             let start_delay_note =
-                match record.is_some_and(|record| record.has_window(&socket_location)) {
-                    true => "It starts when you close its window.\n",
-                    false => "",
+                if record.is_some_and(|record| record.has_window(&socket_location)) {
+                    "It starts when you close its window.\n"
+                } else {
+                    ""
                 };
             return Ok(report.with_note(format!(
                 "{start_delay_note}Next: `messaging wait {name}` prints its result."

@@ -336,7 +336,9 @@ impl StatusCommandData {
         let mut facts = self.status_rows(screen);
         facts.add_optional("TLS", self.has_classical_tls.then_some(CLASSICAL_TLS));
         facts.add_optional("Away", self.approvals.away.then_some("on (`messaging away off`)"));
-        self.shares.iter().for_each(|share| share.add_to_status(&mut facts));
+        for share in &self.shares {
+            share.add_to_status(&mut facts);
+        }
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
         }

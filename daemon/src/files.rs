@@ -60,9 +60,10 @@ impl FileTransferState {
         mut stopping: watch::Receiver<bool>,
     ) {
         for (id, is_whole) in self.spool.leftovers() {
-            match is_whole {
-                true => self.start_upload(id),
-                false => drop(tokio::spawn(Arc::clone(&self).discard(id))),
+            if is_whole {
+                self.start_upload(id)
+            } else {
+                drop(tokio::spawn(Arc::clone(&self).discard(id)))
             }
         }
 

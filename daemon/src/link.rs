@@ -236,7 +236,11 @@ impl LinkConnection<'_> {
                 match timeout(SILENCE, sink.send(message)).await {
                     Err(_) => return RelayLinkError::Silent,
                     Ok(Err(error)) => return link_error(&error),
-                    Ok(Ok(())) => bytes.into_iter().for_each(|bytes| backlog.subtract(bytes)),
+                    Ok(Ok(())) => {
+                        if let Some(bytes) = bytes {
+                            backlog.subtract(bytes);
+                        }
+                    }
                 }
             }
             // Send a close frame, so that the relay knows that we left on purpose.

@@ -58,7 +58,10 @@ fn repair_store(home: &DaemonHome) -> Result<Value, DaemonStartError> {
 }
 
 fn remove_staged(staged: &Path) -> io::Result<()> {
-    ["", "-wal", "-shm"].iter().try_for_each(|suffix| remove(&with_suffix(staged, suffix)))
+    for suffix in &["", "-wal", "-shm"] {
+        remove(&with_suffix(staged, suffix))?;
+    }
+    Ok(())
 }
 
 fn salvage_store(home: &DaemonHome, staged: &Path) -> Result<Value, DaemonStartError> {

@@ -96,9 +96,12 @@ fn trim_partial_characters(bytes: &[u8]) -> Option<&str> {
 }
 
 fn classify_decode_error(bytes: &[u8]) -> TextDecodeError {
-    compressed_format_error(bytes).unwrap_or_else(|| match is_binary(bytes) || bytes.contains(&0) {
-        true => TextDecodeError::Binary,
-        false => TextDecodeError::CodePage { line: first_invalid_line(bytes) },
+    compressed_format_error(bytes).unwrap_or_else(|| {
+        if is_binary(bytes) || bytes.contains(&0) {
+            TextDecodeError::Binary
+        } else {
+            TextDecodeError::CodePage { line: first_invalid_line(bytes) }
+        }
     })
 }
 

@@ -17,9 +17,10 @@ const PRINTED_CSI: &str = "^[[";
 pub(super) fn from_terminal_output(output: &str) -> String {
     let output = output.trim_start_matches('\u{feff}');
     // Without any line feed, these end the lines, as on an old Mac or after `find -print0`.
-    let output = match output.contains('\n') {
-        true => output.replace('\0', ""),
-        false => output.replace(['\r', '\0'], "\n"),
+    let output = if output.contains('\n') {
+        output.replace('\0', "")
+    } else {
+        output.replace(['\r', '\0'], "\n")
     };
 
     let mut text = String::with_capacity(output.len());

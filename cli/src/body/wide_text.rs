@@ -96,9 +96,10 @@ impl CodeUnitLayout {
         let append_byte = |unit: u32, byte: &u8| (unit << 8) | u32::from(*byte);
         let chunks = bytes.get(self.skipped..).unwrap_or_default().chunks(self.width);
         chunks.filter_map(move |chunk| {
-            let unit = match self.is_big_endian {
-                true => chunk.iter().fold(0, append_byte),
-                false => chunk.iter().rev().fold(0, append_byte),
+            let unit = if self.is_big_endian {
+                chunk.iter().fold(0, append_byte)
+            } else {
+                chunk.iter().rev().fold(0, append_byte)
             };
             // `head` and `grep` end a little-endian text after the first byte of its line feed.
             let is_cut_line_feed = !self.is_big_endian && unit == 0x0a;

@@ -240,7 +240,9 @@ impl ChatFollower {
 
         // Each page starts at the first unread message, until the latest page has that.
         let mut page = fetch_page(link, &params, self.view.as_ref()).await?;
-        missing_message_notes(&page).iter().try_for_each(|note| stage.show_note(note))?;
+        for note in &missing_message_notes(&page) {
+            stage.show_note(note)?;
+        }
         self.show_page(link, stage, &page.lines).await?;
         while page.newer {
             page = fetch_page(link, &params, None).await?;

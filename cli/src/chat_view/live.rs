@@ -104,9 +104,10 @@ impl LiveChatView {
         height: u64,
         editor: &LineEditor,
     ) -> String {
-        let row = match of.state.is_some_and(is_delivery_pending) {
-            true => self.open.get(&of.id).copied(),
-            false => self.open.remove(&of.id),
+        let row = if of.state.is_some_and(is_delivery_pending) {
+            self.open.get(&of.id).copied()
+        } else {
+            self.open.remove(&of.id)
         };
         let up = row.map(|row| self.rows - row).filter(|up| *up < height && self.prompt.is_some());
         let mut out = String::new();

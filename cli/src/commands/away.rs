@@ -46,9 +46,10 @@ impl AwayArgs {
             }
         }
         let away = link.call::<call::ApprovalList>(&Nothing {}).await?.away;
-        let text = match away {
-            true => "away is on: answer requests in `messaging ui`, or with `messaging allow`\n",
-            false => "away is off\n",
+        let text = if away {
+            "away is on: answer requests in `messaging ui`, or with `messaging allow`\n"
+        } else {
+            "away is off\n"
         };
         Ok(CliOutput::new(json!({"away": away}), text))
     }

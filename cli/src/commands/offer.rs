@@ -112,9 +112,10 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
         table.add_row([
             TableCell::new(name.as_str()),
             TableCell::new(&offer.harness),
-            TableCell::new(match is_live {
-                true => format!("{running_worker_count} of {}", offer.max),
-                false => "inactive; add it again".to_owned(),
+            TableCell::new(if is_live {
+                format!("{running_worker_count} of {}", offer.max)
+            } else {
+                "inactive; add it again".to_owned()
             }),
             TableCell::new(if offer.agents { devices + ", with agents" } else { devices }),
             TableCell::new(offer.cwd.to_string_lossy()),

@@ -184,13 +184,10 @@ impl SetupArgs {
         }
         context.print_note(plan_text.trim_end());
         let title = self.harness.title();
-        let confirm_prompt = match self.remove {
-            false => {
-                format!("These changes add the messaging tools to {title}.")
-            }
-            true => {
-                format!("These changes remove the messaging tools from {title}.")
-            }
+        let confirm_prompt = if self.remove {
+            format!("These changes remove the messaging tools from {title}.")
+        } else {
+            format!("These changes add the messaging tools to {title}.")
         };
         if !context.confirm(&confirm_prompt).await? {
             return Ok(CliOutput::declined());
@@ -292,10 +289,13 @@ impl SetupArgs {
         scope: &SetupScope,
     ) -> Result<DesiredSetup, CliError> {
         let is_project_scope = matches!(scope, SetupScope::Project(_));
-        let program = |name: &str| match is_project_scope {
-            // A shared project file must not contain this device's paths.
-            true => Ok(name.to_owned()),
-            false => find_program(context, name),
+        let program = |name: &str| {
+            if is_project_scope {
+                // A shared project file must not contain this device's paths.
+                Ok(name.to_owned())
+            } else {
+                find_program(context, name)
+            }
         };
         let mut location_args: Vec<String> = Vec::new();
         let resolve_path_option = |flag: &Option<PathBuf>, variable: &Option<PathBuf>| {
@@ -352,9 +352,10 @@ impl SetupArgs {
         let settings_dirs = user_settings_dirs(context)?;
         let has_deny_rules = !is_project_scope
             && SupportedSetupOptions::of(self.harness, &settings_dirs).always_hides_home;
-        let hidden_home_path = match self.hide_home || has_deny_rules {
-            true => Some(hidden_home::path(&context.home()?, &settings_dirs)),
-            false => None,
+        let hidden_home_path = if self.hide_home || has_deny_rules {
+            Some(hidden_home::path(&context.home()?, &settings_dirs))
+        } else {
+            None
         };
         Ok(DesiredSetup {
             program,

@@ -203,17 +203,23 @@ impl SpawnArgs {
         let has_ended =
             started_worker.spawned.repeated && started_worker.spawned.worker.result.is_some();
         let worker = started_worker.spawned.worker;
-        started_worker.notes.iter().for_each(|note| context.print_note(note));
+        for note in &started_worker.notes {
+            context.print_note(note);
+        }
         note_renamed_workers(context, &worker.name)?;
         context.print_to_stderr(warning.as_deref().unwrap_or_default());
         if !wait {
-            let mut text = match has_ended {
-                true => format!("started nothing, because this key already ran {}", worker.name),
-                false => format!("started {}", worker.name),
+            let mut text = if has_ended {
+                format!("started nothing, because this key already ran {}", worker.name)
+            } else {
+                format!("started {}", worker.name)
             };
-            text.extend(worker.branch.as_ref().map(|branch| match context.screen.tty {
-                true => " in its own worktree".to_owned(),
-                false => format!(" on the branch {branch}"),
+            text.extend(worker.branch.as_ref().map(|branch| {
+                if context.screen.tty {
+                    " in its own worktree".to_owned()
+                } else {
+                    format!(" on the branch {branch}")
+                }
             }));
             let name = worker_client.name_in_current_folder(&worker).await;
             let name = name.map_or_else(|| worker.task.to_string(), |name| name.to_string());

@@ -168,9 +168,10 @@ impl UninstallArgs {
         }
         // The offers go before the workers, or a queued task would start another worker.
         for name in offers {
-            match is_running {
-                true => offers::remove(context, name).await.map(drop)?,
-                false => offers::remove_stored(&home, &name)?,
+            if is_running {
+                offers::remove(context, name).await.map(drop)?
+            } else {
+                offers::remove_stored(&home, &name)?
             }
         }
         if is_running {
@@ -371,9 +372,10 @@ fn keychain_note(home: &Path) -> Option<String> {
     let identity: Value =
         serde_json::from_slice(&std::fs::read(home.join("identity.json")).ok()?).ok()?;
     let account = render::safe_line(identity.get("account")?.as_str()?);
-    let command = match cfg!(target_os = "linux") {
-        true => "secret-tool clear service messaging account",
-        false => "security delete-generic-password -s messaging -a",
+    let command = if cfg!(target_os = "linux") {
+        "secret-tool clear service messaging account"
+    } else {
+        "security delete-generic-password -s messaging -a"
     };
     Some(format!("To delete your keys from the keychain, run: {command} '{account}'\n"))
 }

@@ -34,11 +34,10 @@ impl WatchArgs {
             for OverviewChange { mut json, text } in watcher.changes_since_last(overview.as_ref()) {
                 json["at"] = now.0.into();
                 let kind = json["type"].as_str().unwrap_or_default();
-                let line = match context.screen.tty {
-                    true => {
-                        format!("{}  {kind:12}  {text}\n", time_formatter.format_hour_minute(now))
-                    }
-                    false => format!("{}\t{kind}\t{text}\n", timestamp(now)),
+                let line = if context.screen.tty {
+                    format!("{}  {kind:12}  {text}\n", time_formatter.format_hour_minute(now))
+                } else {
+                    format!("{}\t{kind}\t{text}\n", timestamp(now))
                 };
                 if context.print_event(&json, &line).is_err() {
                     return Ok(CliOutput::already_printed());

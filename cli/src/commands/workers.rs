@@ -281,11 +281,12 @@ impl WorkersArgs {
             WorkersCommand::Allow { name, other, remove } => {
                 let name = worker_client.resolve_running_name(name).await?;
                 let other_agent = worker_client.resolve_running_name(other).await?;
-                let text = match remove {
-                    false => format!("{name} and {other_agent} can now exchange messages\n"),
-                    true => format!(
+                let text = if remove {
+                    format!(
                         "only their scopes now decide whether {name} and {other_agent} can exchange messages\n"
-                    ),
+                    )
+                } else {
+                    format!("{name} and {other_agent} can now exchange messages\n")
                 };
                 let allow_params = Allow {
                     key: mailbox_key,

@@ -160,7 +160,9 @@ impl DaemonUserService {
         if let Some(link) = self.enabling_link() {
             // Remove `default.target.wants`, `user`, `systemd` and `.config`, each only if it is
             // empty.
-            link.ancestors().skip(1).take(4).for_each(|folder| drop(fs::remove_dir(folder)));
+            for folder in link.ancestors().skip(1).take(4) {
+                drop(fs::remove_dir(folder));
+            }
             drop(systemctl(&["daemon-reload"]));
         }
         Ok(())

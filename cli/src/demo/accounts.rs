@@ -32,7 +32,9 @@ impl DemoAccounts {
         let public = json!({"kty": "OKP", "crv": "Ed25519", "x": key.machine(), "kid": KEY_ID, "nbf": 0, "retired_at": null});
         let key_set = json!({"keys": [public]}).to_string();
         std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|stream| drop(respond(&stream, &key_set)))
+            for stream in listener.incoming().flatten() {
+                drop(respond(&stream, &key_set));
+            }
         });
         Ok(Self { url, key })
     }

@@ -38,9 +38,10 @@ pub(super) async fn run(
 ) -> Result<InboxItem, CliError> {
     let line = LineRange { path: FILE.to_owned(), first: 1, last: 1 };
     let place = line.to_string();
-    let (shown, recipient) = match has_repository {
-        true => (["why", &place, QUESTION], Some("--to=alice/cli@desk")),
-        false => (["ask", "alice/cli@desk", QUESTION], None),
+    let (shown, recipient) = if has_repository {
+        (["why", &place, QUESTION], Some("--to=alice/cli@desk"))
+    } else {
+        (["ask", "alice/cli@desk", QUESTION], None)
     };
     let ask = |wait, output, status| {
         let args: Vec<_> = shown.into_iter().chain(recipient).chain(["--key=demo", wait]).collect();

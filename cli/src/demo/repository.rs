@@ -100,7 +100,8 @@ fn write_files(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> io::Result<(
 
     std::fs::write(shell.project_dir().join(super::question::FILE), super::question::CODE)?;
     std::fs::create_dir(shell.bin_dir())?;
-    scripts.iter().try_for_each(|script| {
-        std::fs::write(shell.bin_dir().join(script.command), [WORK, script.report].concat())
-    })
+    for script in scripts {
+        std::fs::write(shell.bin_dir().join(script.command), [WORK, script.report].concat())?;
+    }
+    Ok(())
 }

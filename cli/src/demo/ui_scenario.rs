@@ -51,9 +51,10 @@ impl UiDemoScenario {
         // This creates the mailbox that the interface opens.
         shell.run_messaging(&["inbox"], ShownOutput::Nothing, 0)?;
         let place = format!("{FILE}:1");
-        let question = match has_repository {
-            true => vec!["why", &place, QUESTION, "--to=alice/cli@desk", "--no-wait"],
-            false => vec!["ask", "alice/cli@desk", QUESTION, "--no-wait"],
+        let question = if has_repository {
+            vec!["why", &place, QUESTION, "--to=alice/cli@desk", "--no-wait"]
+        } else {
+            vec!["ask", "alice/cli@desk", QUESTION, "--no-wait"]
         };
         shell.for_bob().run_messaging(&question, ShownOutput::Nothing, 0)?;
         wait_for_request(&alice.0).await?;

@@ -63,17 +63,18 @@ pub(crate) async fn offer_links(
         }
 
         let question = format!("Optional: {}", link_sentence(&label, &device));
-        let note = match may_offer(context) && prompt::confirm(&question).await.unwrap_or(false) {
-            true => match add(link, &label, device).await {
+        let note = if may_offer(context) && prompt::confirm(&question).await.unwrap_or(false) {
+            match add(link, &label, device).await {
                 Ok(_) => format!(
                     "Linked {label}. Copying starts when both devices have said yes; see \
                      `messaging device history list`."
                 ),
                 Err(fault) => format!("Warning: {label} was not linked: {}", fault.message),
-            },
-            false => format!(
+            }
+        } else {
+            format!(
                 "To exchange chats with {label}, run `messaging device history add {label}` here."
-            ),
+            )
         };
         context.print_note(&note);
     }

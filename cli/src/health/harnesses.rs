@@ -276,9 +276,12 @@ impl HarnessCheckTarget<'_> {
         if installed.is_unsafe {
             checks.push(self.warn("setup_unsafe", bypass_warning, FIX));
         }
-        let is_missing = |program: &str| match program.contains(std::path::is_separator) {
-            true => !Path::new(program).is_file(),
-            false => on_path(context, program).is_none(),
+        let is_missing = |program: &str| {
+            if program.contains(std::path::is_separator) {
+                !Path::new(program).is_file()
+            } else {
+                on_path(context, program).is_none()
+            }
         };
         let program = self.harness.row().command;
         // Only a command-line harness must be on PATH; an editor need not be.
@@ -333,11 +336,11 @@ impl HarnessCheckTarget<'_> {
                 "a setting that --wake needs is missing",
             ),
         ] {
-            let next =
-                match code == "hooks_missing" && self.written.last_options(installed).no_hooks {
-                    true => format!("run `{}` again, without --no-hooks.", self.setup_command()),
-                    false => FIX.to_owned(),
-                };
+            let next = if code == "hooks_missing" && self.written.last_options(installed).no_hooks {
+                format!("run `{}` again, without --no-hooks.", self.setup_command())
+            } else {
+                FIX.to_owned()
+            };
             if found {
                 checks.push(self.warn(code, message, next));
             }
@@ -506,11 +509,10 @@ fn check_wake_processes(
     let idle_agents =
         agents.iter().filter(|agent| agent.state == AgentState::Idle && is_in_setup_scope(agent));
     idle_agents
-        .map(|AgentView { agent, wakes, .. }| match wakes {
-            true => {
+        .map(|AgentView { agent, wakes, .. }| {
+            if *wakes {
                 DoctorCheck::ok(harness.name(), format!("messages wake the idle agent {agent}"))
-            }
-            false => {
+            } else {
                 let message = format!("messages cannot wake the idle agent {agent}");
                 DoctorCheck::warn(harness.name(), message, &remedy).with_code("wake_not_live")
             }

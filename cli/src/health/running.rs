@@ -192,9 +192,10 @@ fn check_directory(
         DirectoryHealth::Ok => DoctorCheck::ok(id, format!("checked{epoch}")),
         DirectoryHealth::Unavailable => DoctorCheck::warn(
             id,
-            match is_unchecked {
-                true => format!("unreachable for two hours{epoch}"),
-                false => format!("cannot be checked now{epoch}"),
+            if is_unchecked {
+                format!("unreachable for two hours{epoch}")
+            } else {
+                format!("cannot be checked now{epoch}")
             },
             "see the relay check above; if the relay is fine, contact the directory's operator.",
         )

@@ -78,17 +78,15 @@ async fn check_card(
     let card = messaging_tau_hub::fetch_card(node, &health.address).await?;
     let own_identity = node.find_identity()?.ok_or_else(TauNode::not_set_up_error)?;
     Ok(
-        match (card.sign_key, card.box_key)
-            == (own_identity.sign_key(), Some(own_identity.box_key()))
+        if (card.sign_key, card.box_key) == (own_identity.sign_key(), Some(own_identity.box_key()))
         {
-            true => {
-                DoctorCheck::ok("tau_card", format!("{} serves this device's keys", health.address))
-            }
-            false => DoctorCheck::fail(
+            DoctorCheck::ok("tau_card", format!("{} serves this device's keys", health.address))
+        } else {
+            DoctorCheck::fail(
                 "tau_card",
                 format!("{} serves other keys than this device's", health.address),
                 INIT,
-            ),
+            )
         },
     )
 }

@@ -129,7 +129,9 @@ pub(super) fn archive(home: &Path) -> io::Result<PathBuf> {
         fs::copy(home.join(name), partial_dir.join(name))?;
         disk::sync(&partial_dir.join(name))?;
     }
-    folders.iter().try_for_each(|folder| disk::sync(&partial_dir.join(folder)))?;
+    for folder in &folders {
+        disk::sync(&partial_dir.join(folder))?;
+    }
     disk::sync(&partial_dir)?;
     move_to_archive(home, &partial_dir)
 }

@@ -210,11 +210,9 @@ impl OutputTable {
                     .iter_mut()
                     .zip(&min_widths)
                     .filter(|(width, min_widths)| **width > **min_widths);
-                shrinkable_columns
-                    .map(|(width, _)| width)
-                    .max()
-                    .into_iter()
-                    .for_each(|widest| *widest -= 1);
+                if let Some(widest) = shrinkable_columns.map(|(width, _)| width).max() {
+                    *widest -= 1;
+                }
             }
         }
         widths

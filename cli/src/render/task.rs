@@ -69,9 +69,10 @@ fn render_section(screen: &OutputSettings, head: &str, text: &str, others: &str)
 
 /// Lists the follow-ups that the executor had not read when the task ended, or until then those that failed.
 pub(crate) fn render_unread_follow_ups(screen: &OutputSettings, task: &TaskRecord) -> String {
-    let (head, least) = match task.status.state.is_terminal() {
-        true => ("Not read before the task ended", Stage::Read),
-        false => ("Failed follow-ups", Stage::Accepted),
+    let (head, least) = if task.status.state.is_terminal() {
+        ("Not read before the task ended", Stage::Read)
+    } else {
+        ("Failed follow-ups", Stage::Accepted)
     };
     let is_unread = |sent: &&FollowUp| sent.stage.rank(Track::Mail) < least.rank(Track::Mail);
     let unread_follow_ups: Vec<&FollowUp> =

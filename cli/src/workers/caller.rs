@@ -93,12 +93,13 @@ impl<'a> WorkerApiClient<'a> {
         mailbox: &SessionName,
     ) -> Result<Self, CliError> {
         let link = context.connect_for(POLL).await.map_err(|fault| {
-            match fault.source.as_deref() == Some(&ClientError::DENIED) {
-                true => fault.with_remedy(
+            if fault.source.as_deref() == Some(&ClientError::DENIED) {
+                fault.with_remedy(
                     "inside a sandbox, use the tools that `messaging setup HARNESS --add \
                      --workers` adds.",
-                ),
-                false => fault,
+                )
+            } else {
+                fault
             }
         })?;
         let mailbox = CliMailbox::of(context, Some(mailbox))?;
@@ -372,7 +373,9 @@ impl<'a> WorkerApiClient<'a> {
                 .and_then(|place| hook_state::report_prompts(&place, &self.key, &prompts))
                 .unwrap_or(true);
         }
-        prompts.keys().for_each(|name| self.context.print_note(&pending_prompt_note(name)));
+        for name in prompts.keys() {
+            self.context.print_note(&pending_prompt_note(name));
+        }
         false
     }
 
@@ -440,17 +443,18 @@ impl<'a> WorkerApiClient<'a> {
             // If this fails, a result is shown twice rather than never.
             let _ = self.link.call::<call::NewsAck>(&ack).await;
         }
-        match waited.done {
-            true if waited.workers.is_empty() => report.with_note(text::NONE),
-            true => report,
-            false if self.has_ended_for_prompt => CliOutput {
+        if waited.done {
+            if waited.workers.is_empty() { report.with_note(text::NONE) } else { report }
+        } else if self.has_ended_for_prompt {
+            CliOutput {
                 exit: CliExitCode::WaitEnded,
                 ..report.with_note("Next: ask your person to run that command, and wait again.")
-            },
-            false => CliOutput {
+            }
+        } else {
+            CliOutput {
                 exit: CliExitCode::WaitEnded,
                 ..report.with_note("The wait timed out. The workers keep running.")
-            },
+            }
         }
     }
 }

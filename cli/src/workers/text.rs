@@ -118,9 +118,10 @@ pub(crate) fn with_answers(
         let Some(answer) = answers.get(&worker.name) else { continue };
         report.json["answers"][worker.name.as_str()] = answer.as_untrusted().into();
         let text = still_running_note(context, worker, answer);
-        match context.screen.tty {
-            true => report.text += &format!("\n{text}"),
-            false => context.print_note(text.trim_end()),
+        if context.screen.tty {
+            report.text += &format!("\n{text}")
+        } else {
+            context.print_note(text.trim_end())
         }
     }
     report
@@ -205,32 +206,29 @@ pub(crate) async fn with_next_step(
         return report;
     };
     let Some(name) = caller.name_in_current_folder(worker).await else { return report };
-    match observed.folder.is_some()
+    if *stage == WorkerStage::Interrupted && worker.conversation.is_some() {
+        report.with_note(format!("Next: `messaging send me/{name} \"Continue.\"` continues it."))
+    } else if worker.branch.is_none()
+        || matches!(stage, WorkerStage::Merged | WorkerStage::Discarded)
+    {
+        report
+    } else if *stage == WorkerStage::Conflict {
+        report
+            .with_note(format!("Next: `messaging merge {name} --resolve` hands its conflict back."))
+    } else if observed.folder.is_some()
         && observed.error.is_none()
         && observed.files.total + observed.outside.total == 0
     {
-        _ if *stage == WorkerStage::Interrupted && worker.conversation.is_some() => report
-            .with_note(format!("Next: `messaging send me/{name} \"Continue.\"` continues it.")),
-        _ if worker.branch.is_none()
-            || matches!(stage, WorkerStage::Merged | WorkerStage::Discarded) =>
-        {
-            report
-        }
-        _ if *stage == WorkerStage::Conflict => report.with_note(format!(
-            "Next: `messaging merge {name} --resolve` hands its conflict back."
-        )),
-        true => report
-            .with_note(format!("Next: `messaging workers clean {name}` removes its worktree.")),
-        false if facts.in_review => report,
-        false if facts.request_conflicts => report.with_note(format!(
+        report.with_note(format!("Next: `messaging workers clean {name}` removes its worktree."))
+    } else if facts.in_review {
+        report
+    } else if facts.request_conflicts {
+        report.with_note(format!(
             "Next: `messaging pr {name} --resolve` hands its request's conflict back."
-        )),
-        false => {
-            let verb = if facts.pull_request.is_some() { "pr" } else { "merge" };
-            report.with_note(format!(
-                "Next: `messaging diff {name}`, then `messaging {verb} {name}`."
-            ))
-        }
+        ))
+    } else {
+        let verb = if facts.pull_request.is_some() { "pr" } else { "merge" };
+        report.with_note(format!("Next: `messaging diff {name}`, then `messaging {verb} {name}`."))
     }
 }
 

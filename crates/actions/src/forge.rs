@@ -202,9 +202,10 @@ impl ForgeRepository {
         arguments.extend(["--repo", &url, &title]);
         arguments.extend(is_draft.then_some("--draft"));
 
-        let output = match head != branch && self.is_organisations_fork() {
-            true => self.create_through_api(request, &head),
-            false => self.run(&arguments, text),
+        let output = if head != branch && self.is_organisations_fork() {
+            self.create_through_api(request, &head)
+        } else {
+            self.run(&arguments, text)
         };
         // Some versions of glab exit with 0 after a failure.
         let create_result = output.and_then(|said| {

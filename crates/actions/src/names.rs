@@ -261,9 +261,15 @@ fn collect_directory_persons(value: &Value, out: &mut Vec<PersonId>) {
             let person = text.split('/').next().unwrap_or_default();
             out.extend(PersonId::parse(person).ok().filter(PersonId::is_hosted));
         }
-        Value::Array(items) => items.iter().for_each(|item| collect_directory_persons(item, out)),
+        Value::Array(items) => {
+            for item in items {
+                collect_directory_persons(item, out);
+            }
+        }
         Value::Object(members) => {
-            members.values().for_each(|member| collect_directory_persons(member, out))
+            for member in members.values() {
+                collect_directory_persons(member, out);
+            }
         }
         _ => {}
     }

@@ -132,9 +132,10 @@ impl PendingPullRequest {
             "Push {commit_count_text} to the branch {branch} of {remote} ({})",
             head.push_urls[1]
         );
-        let base_description = match head.name == base_remote.name {
-            true => base.clone(),
-            false => format!("{base} of {} ({})", base_remote.name, base_remote.fetch_urls[1]),
+        let base_description = if head.name == base_remote.name {
+            base.clone()
+        } else {
+            format!("{base} of {} ({})", base_remote.name, base_remote.fetch_urls[1])
         };
 
         let kind = if self.is_draft { "draft pull request" } else { "pull request" };

@@ -69,7 +69,11 @@ fn rendezvous_token_of_version_99c3fbd2_opens_intact() {
 
 fn assert_has_members(new: &Value, old: &Value) {
     match old.as_object() {
-        Some(members) => members.iter().for_each(|(name, old)| assert_has_members(&new[name], old)),
+        Some(members) => {
+            for (name, old) in members {
+                assert_has_members(&new[name], old);
+            }
+        }
         None => assert_eq!(new, old),
     }
 }

@@ -15,13 +15,16 @@ pub fn format_address(overview: &DeviceOverview, address: &SessionAddress) -> St
         return address.to_string();
     };
     let is_this_device = overview.status.identity.as_ref().is_some_and(|me| me.label == label);
-    match overview.is_me(&person) {
-        true if is_this_device => overview.own_session_name(&session),
-        true => format!("{session}@{label}"),
-        false if matching_addresses(overview, &person, &session).len() > 1 => {
-            overview.names.format_address(address)
+    if overview.is_me(&person) {
+        if is_this_device {
+            overview.own_session_name(&session)
+        } else {
+            format!("{session}@{label}")
         }
-        false => overview.agent_name(&person, &session),
+    } else if matching_addresses(overview, &person, &session).len() > 1 {
+        overview.names.format_address(address)
+    } else {
+        overview.agent_name(&person, &session)
     }
 }
 

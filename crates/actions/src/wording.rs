@@ -37,9 +37,10 @@ pub fn conversation_question(sender: &str, agent: &SessionName) -> String {
 /// Asks whether an offer may start a worker for one task.
 pub fn offer_question(sender: &str, offer: &OfferConfig) -> String {
     let folder = crate::spelling::abbreviate_home_paths(&offer.cwd.to_string_lossy());
-    let (place, results) = match offer.worktree {
-        true => ("its own worktree of", "output and patch go"),
-        false => ("the folder", "output goes"),
+    let (place, results) = if offer.worktree {
+        ("its own worktree of", "output and patch go")
+    } else {
+        ("the folder", "output goes")
     };
     let limit = match offer.limit_seconds.div_ceil(60) {
         minutes if minutes % 60 == 0 => count_with_noun(minutes / 60, "hour"),

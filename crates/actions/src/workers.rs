@@ -141,8 +141,9 @@ pub fn focus_tmux_pane(pane: &TmuxPane) -> io::Result<String> {
     let tmux_args =
         ["select-window", "-t", id, ";", "select-pane", "-t", id, ";", "switch-client", "-t", id];
     let output = Command::new("tmux").args(tmux_args).stdin(Stdio::null()).output()?;
-    match output.status.success() {
-        true => Ok(String::new()),
-        false => Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
+    if output.status.success() {
+        Ok(String::new())
+    } else {
+        Err(io::Error::other(String::from_utf8_lossy(&output.stderr).trim()))
     }
 }

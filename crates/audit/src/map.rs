@@ -147,7 +147,10 @@ impl AuditedMap {
         is_snapshot: bool,
     ) -> Result<(), Box<DirectoryMisbehavior>> {
         let affected = if is_snapshot { &self.persons } else { changes };
-        affected.keys().try_for_each(|person| self.check_person(next, person, changes.get(person)))
+        for person in affected.keys() {
+            self.check_person(next, person, changes.get(person))?;
+        }
+        Ok(())
     }
 
     fn last_shown_state(&self, person: &HostedPerson) -> Option<ShownState> {

@@ -41,7 +41,9 @@ impl TreeHeadSigners {
     /// chain.
     pub fn new(pin: &AuditedRealmPin, rotations: &[KeyRotation]) -> Result<Self, Failure> {
         let mut signers = Self { realm: pin.realm()?, first: pin.key, rotations: Vec::new() };
-        rotations.iter().try_for_each(|rotation| signers.rotate(rotation))?;
+        for rotation in rotations {
+            signers.rotate(rotation)?;
+        }
         Ok(signers)
     }
 

@@ -56,7 +56,11 @@ fn timed(run: &mut impl FnMut()) -> Duration {
 }
 
 fn times(count: usize, mut run: impl FnMut()) -> impl FnMut() {
-    move || (0..count).for_each(|_| run())
+    move || {
+        for _ in 0..count {
+            run();
+        }
+    }
 }
 
 /// Computes a chain of hashes of 65 bytes each, the size of a tree node.
@@ -82,7 +86,9 @@ fn log() {
     let data = |number: u64| number.to_be_bytes();
     let ours = MerkleLog::of((0..SIZE).map(|number| leaf_hash(&data(number))));
     let mut theirs = MemoryBackedTree::<Sha256, [u8; 8]>::new();
-    (0..SIZE).for_each(|number| theirs.push(data(number)));
+    for number in 0..SIZE {
+        theirs.push(data(number));
+    }
     let index = 61_803u64;
     let first = 38_197u64;
     let place = 61_803usize;
@@ -126,7 +132,9 @@ fn log() {
     );
     let start = ours.root_at(first).expect("a size");
     let mut theirs_then = MemoryBackedTree::<Sha256, [u8; 8]>::new();
-    (0..first).for_each(|number| theirs_then.push(data(number)));
+    for number in 0..first {
+        theirs_then.push(data(number));
+    }
     let their_start = theirs_then.root();
     let path = ours.prove_consistency(first, SIZE).expect("a proof");
     let proof = theirs.prove_consistency(added);

@@ -227,14 +227,15 @@ mod tests {
         visit(path, value);
         match value {
             Value::Object(members) => {
-                members
-                    .iter()
-                    .for_each(|(name, member)| walk(member, &format!("{path}/{name}"), visit));
+                for (name, member) in members {
+                    walk(member, &format!("{path}/{name}"), visit);
+                }
             }
-            Value::Array(items) => items
-                .iter()
-                .enumerate()
-                .for_each(|(n, item)| walk(item, &format!("{path}/{n}"), visit)),
+            Value::Array(items) => {
+                for (n, item) in items.iter().enumerate() {
+                    walk(item, &format!("{path}/{n}"), visit);
+                }
+            }
             _ => {}
         }
     }

@@ -379,6 +379,9 @@ impl DaemonEngine {
         if self.is_stopping() {
             return Ok(());
         }
-        PARTS.iter().try_for_each(|part| (part.run_due)(self, cx))
+        for part in PARTS {
+            (part.run_due)(self, cx)?;
+        }
+        Ok(())
     }
 }

@@ -391,7 +391,9 @@ impl DirectoryClient {
     /// Marks everything read so far as older than `now`, even if the clock has not advanced.
     pub(crate) fn mark_before(&mut self, now: Mono) {
         self.heads.mark_before(now);
-        self.persons.values_mut().for_each(|known| known.at.mark_before(now));
+        for known in self.persons.values_mut() {
+            known.at.mark_before(now);
+        }
     }
 
     /// Schedules a read of a changed person, at a tree head at least as new as the change

@@ -58,7 +58,9 @@ impl DirectoryClient {
         self.mark_before(now);
         let newly_watched: Vec<HostedPerson> =
             persons.difference(&self.watches.list).cloned().collect();
-        newly_watched.iter().for_each(|person| self.schedule_read(person, now));
+        for person in &newly_watched {
+            self.schedule_read(person, now);
+        }
         self.watches.asked = Some(persons);
     }
 

@@ -82,9 +82,15 @@ fn collect_paths(value: &Value, paths: &mut Vec<String>) {
     match value {
         Value::Object(members) => {
             paths.extend(members.get("path").filter(|path| !is_absent(path)).map(Value::to_string));
-            members.values().for_each(|inner| collect_paths(inner, paths));
+            for inner in members.values() {
+                collect_paths(inner, paths);
+            }
         }
-        Value::Array(items) => items.iter().for_each(|inner| collect_paths(inner, paths)),
+        Value::Array(items) => {
+            for inner in items {
+                collect_paths(inner, paths);
+            }
+        }
         _ => {}
     }
 }

@@ -324,11 +324,10 @@ impl HookHandler<'_> {
                 // The turn's other events record it again after a failure.
                 self.record_guarded_ids(&self.event.conversation)
                     .ok_or_log("record a guarded turn");
-                match self.event.is_subagents {
-                    true => {
-                        _ = find().and_then(|session_file| self.report_activity_only(&session_file))
-                    }
-                    false => self.handle_news_event(find, print, rng),
+                if self.event.is_subagents {
+                    _ = find().and_then(|session_file| self.report_activity_only(&session_file))
+                } else {
+                    self.handle_news_event(find, print, rng)
                 }
             }
         }

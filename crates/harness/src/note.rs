@@ -87,9 +87,8 @@ pub fn write(
     budget: HookNoteLimits,
     rng: &mut (impl Random + ?Sized),
 ) -> Option<HookNote> {
-    let consent_class_of = |person: &PersonId| match own == Some(person) {
-        true => ConsentClass::Own,
-        false => ConsentClass::Guarded,
+    let consent_class_of = |person: &PersonId| {
+        if own == Some(person) { ConsentClass::Own } else { ConsentClass::Guarded }
     };
     let items = items.iter().map(|item| {
         let consent = item.consent.or_else(|| Some(consent_class_of(&item.from.person)));

@@ -55,7 +55,10 @@ impl ProviderRoute {
 impl fmt::Display for ProviderRoute {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.host)?;
-        self.region.iter().try_for_each(|region| write!(f, ", region {region}"))
+        if let Some(region) = &self.region {
+            write!(f, ", region {region}")?;
+        }
+        Ok(())
     }
 }
 

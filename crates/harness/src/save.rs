@@ -337,19 +337,20 @@ fn download(
     };
     files::fetch(place, stored, first_segment, write, observer)?;
 
-    match Hex(hash.finalize().into()) == stored.sha256 {
-        true => Ok(()),
+    if Hex(hash.finalize().into()) == stored.sha256 {
+        Ok(())
+    } else if first_segment > 0 {
         // A crash may have corrupted the part kept from an earlier attempt, so download the whole
         // file again.
-        false if first_segment > 0 => file
-            .set_len(0)
+        file.set_len(0)
             .map_err(unwritable_error)
-            .and_then(|()| download(folder, file, stored, place, observer)),
-        false => Err(Error::new(
+            .and_then(|()| download(folder, file, stored, place, observer))
+    } else {
+        Err(Error::new(
             Code::BadSignature,
             "its hash is not the one in the message, so it was not saved",
             "ask the sender to send it again.",
-        )),
+        ))
     }
 }
 

@@ -145,7 +145,9 @@ impl SessionFacts {
 
     /// Forgets what the hooks of a closed window did.
     pub(crate) fn clear_hook_facts(&self) {
-        HOOK_FACTS.into_iter().for_each(|fact| self.set(fact, false));
+        for fact in HOOK_FACTS {
+            self.set(fact, false);
+        }
     }
 
     /// Says what happens to a guarded request.

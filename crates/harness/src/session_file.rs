@@ -252,9 +252,10 @@ impl SessionFile {
         let is_own = own_file.is_some();
         let path = match own_file.or_else(find_abandoned_file) {
             Some((found, path)) => {
-                (record.key, record.name, record.is_worker) = match found.is_worker {
-                    true => (found.key, found.name, true),
-                    false => (found.key, record.name, false),
+                (record.key, record.name, record.is_worker) = if found.is_worker {
+                    (found.key, found.name, true)
+                } else {
+                    (found.key, record.name, false)
                 };
                 path
             }

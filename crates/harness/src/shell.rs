@@ -49,9 +49,10 @@ impl HookShell {
         let program = words.get(..1).unwrap_or_default();
         let is_on_path = !program.concat().contains(['/', '\\']);
         let posix_shell = if self == Self::Posix { self } else { Self::GitBash };
-        let existence_check = match is_on_path {
-            true => format!("command -v {} >/dev/null", posix_shell.command_line(program)),
-            false => format!("[ -x {} ]", posix_shell.command_line(program)),
+        let existence_check = if is_on_path {
+            format!("command -v {} >/dev/null", posix_shell.command_line(program))
+        } else {
+            format!("[ -x {} ]", posix_shell.command_line(program))
         };
         let mut posix_line =
             format!("{existence_check}{SH_GUARD}{}", posix_shell.command_line(words));

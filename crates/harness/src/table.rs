@@ -575,9 +575,8 @@ impl WorkerLaunchContext<'_> {
 
     /// Lists the rules that match a harness's project settings, if we let the worker edit.
     fn settings_patterns(&self, row: &HarnessSpec) -> Vec<String> {
-        let to_glob = |name: &&str| match name.ends_with('/') {
-            true => format!("{name}**"),
-            false => (*name).to_owned(),
+        let to_glob = |name: &&str| {
+            if name.ends_with('/') { format!("{name}**") } else { (*name).to_owned() }
         };
         if !self.edits {
             return Vec::new();

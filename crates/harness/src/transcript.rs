@@ -85,9 +85,9 @@ impl WorkerTranscript {
     /// Appends to the model's answer, for harnesses that do not mark which message is the last.
     pub fn append_to_message(&mut self, text: &str) {
         // Push it in pieces, because the log and the tail each copy what they are given.
-        text.as_bytes()
-            .chunks(65_536)
-            .for_each(|piece| self.push(WorkerOutputStream::Output, piece));
+        for piece in text.as_bytes().chunks(65_536) {
+            self.push(WorkerOutputStream::Output, piece);
+        }
     }
 
     /// Replaces the answer.
@@ -149,9 +149,10 @@ impl WorkerTranscript {
             let observed_answer = self.end_answer();
             if !observed_answer.trim_end().ends_with(messaging_core::output::clean(&answer).trim())
             {
-                match self.is_plain {
-                    true => self.append_to_message(&format!("{answer}\n")),
-                    false => self.record_message(&answer),
+                if self.is_plain {
+                    self.append_to_message(&format!("{answer}\n"))
+                } else {
+                    self.record_message(&answer)
                 }
             }
             self.log_line("[messaging: a guarded turn follows, which is not part of the result]");
@@ -179,7 +180,9 @@ impl WorkerTranscript {
     /// Writes the remaining buffered text of the logs.
     pub fn flush_logs(&mut self) {
         self.log.flush();
-        self.guarded_log.iter_mut().for_each(WorkerLogWriter::flush);
+        if let Some(log) = &mut self.guarded_log {
+            log.flush();
+        }
     }
 
     fn push(&mut self, stream: WorkerOutputStream, bytes: &[u8]) {
@@ -213,9 +216,10 @@ pub fn read_text(
         match pipe.read(&mut chunk) {
             Ok(read @ 1..) => {
                 let mut transcript = lock(transcript);
-                match transcript.check_frozen() {
-                    true => transcript.log_guarded_output(stream, &chunk[..read]),
-                    false => transcript.push(stream, &chunk[..read]),
+                if transcript.check_frozen() {
+                    transcript.log_guarded_output(stream, &chunk[..read])
+                } else {
+                    transcript.push(stream, &chunk[..read])
                 }
             }
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}

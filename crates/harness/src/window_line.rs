@@ -66,9 +66,10 @@ impl ProgramStamp {
 
         let places = UserSettingsDirs::of_this_process();
         let is_this_version = |name: &str| {
-            let path = match name.contains(std::path::is_separator) {
-                true => Some(name.into()),
-                false => std::env::var_os("PATH").and_then(|path| program::on_path(&path, name)),
+            let path = if name.contains(std::path::is_separator) {
+                Some(name.into())
+            } else {
+                std::env::var_os("PATH").and_then(|path| program::on_path(&path, name))
             };
             path.and_then(|path| Self::of(&path)).is_some_and(|hook| hook.folder == self.folder)
         };

@@ -19,7 +19,9 @@ impl ReadableText {
     #[must_use]
     pub fn of(message: &A2aObject) -> Self {
         let mut text = Self(Vec::new());
-        message.parts().for_each(|(content, part)| text.add_part(content, part));
+        for (content, part) in message.parts() {
+            text.add_part(content, part);
+        }
 
         let mut members = message.members().clone();
         members.retain(|name, value| match name.as_str() {

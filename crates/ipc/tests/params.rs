@@ -257,15 +257,14 @@ fn closed_objects(value: &Value, at: String, out: &mut Vec<String>) {
     match value {
         Value::Object(members) => {
             out.push(at.clone());
-            members
-                .iter()
-                .for_each(|(name, member)| closed_objects(member, format!("{at}/{name}"), out));
+            for (name, member) in members {
+                closed_objects(member, format!("{at}/{name}"), out);
+            }
         }
         Value::Array(items) => {
-            items
-                .iter()
-                .enumerate()
-                .for_each(|(i, item)| closed_objects(item, format!("{at}/{i}"), out));
+            for (i, item) in items.iter().enumerate() {
+                closed_objects(item, format!("{at}/{i}"), out);
+            }
         }
         _ => {}
     }

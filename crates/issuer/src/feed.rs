@@ -93,7 +93,9 @@ mod tests {
 
     fn feed(accounts: &[&str]) -> AccountEventFeed {
         let mut feed = AccountEventFeed::default();
-        accounts.iter().for_each(|account| feed.push("account.deleted", account, Ms(1)));
+        for account in accounts {
+            feed.push("account.deleted", account, Ms(1));
+        }
         feed
     }
 

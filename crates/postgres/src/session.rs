@@ -312,7 +312,9 @@ fn column_arrays(rows: PostgresRows, width: usize) -> PostgresQueryParams {
     let mut columns: Vec<Vec<PostgresValue>> =
         (0..width).map(|_| Vec::with_capacity(rows.len())).collect();
     for row in rows {
-        columns.iter_mut().zip(row).for_each(|(column, value)| column.push(PostgresValue(value)));
+        for (column, value) in columns.iter_mut().zip(row) {
+            column.push(PostgresValue(value));
+        }
     }
     columns.into_iter().map(|column| Box::new(column) as _).collect()
 }

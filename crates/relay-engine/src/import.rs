@@ -60,6 +60,9 @@ pub fn import_team_into(
         if let Some(host) = new_host {
             teams::start_takeover(tx, team, host, now.plus(TTL_MS))?;
         }
-        roster.entries().iter().try_for_each(|entry| teams::append(tx, team, entry, now))
+        for entry in roster.entries() {
+            teams::append(tx, team, entry, now)?;
+        }
+        Ok(())
     })
 }

@@ -95,7 +95,9 @@ impl QueueQuotas {
         let inbox = self.inbox(rows, recipient)?;
         let pair_usage = inbox.senders.get(&sender.machine).copied().unwrap_or_default();
         let mut held = [pair_usage, inbox.total, self.total];
-        held.iter_mut().for_each(|held| held.add(bytes));
+        for usage in &mut held {
+            usage.add(bytes);
+        }
 
         let seen_counts = [self.seen.get(sender).copied().unwrap_or(0), self.seen_total];
         Ok(amounts(held, seen_counts.map(|ids| ids.saturating_add(1))))

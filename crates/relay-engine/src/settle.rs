@@ -154,7 +154,9 @@ impl RelayEngine {
                 }
             }
             StagedChange::Emptied { recipients, .. } => {
-                recipients.iter().for_each(|recipient| self.quotas.forget_inbox(recipient));
+                for recipient in recipients {
+                    self.quotas.forget_inbox(recipient);
+                }
                 self.quotas.mark_stale();
             }
             // A removed device must receive nothing more.

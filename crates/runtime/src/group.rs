@@ -52,7 +52,9 @@ pub(crate) fn members(is_root: impl Fn(&ProcessTableEntry) -> bool) -> Vec<Proce
         .filter_map(|pid| SystemProcessTable.entry(pid))
         .collect();
     let mut children = BTreeMap::<u32, Vec<&ProcessTableEntry>>::new();
-    table.iter().for_each(|entry| children.entry(entry.parent).or_default().push(entry));
+    for entry in &table {
+        children.entry(entry.parent).or_default().push(entry);
+    }
     let collect_subtrees = |is_top: &dyn Fn(&ProcessTableEntry) -> bool| {
         let mut pending_entries: Vec<_> = table.iter().filter(|entry| is_top(entry)).collect();
         let mut entries_by_pid = BTreeMap::new();

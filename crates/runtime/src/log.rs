@@ -178,7 +178,10 @@ struct JsonLogFields<'a>(&'a [(&'static str, Value)]);
 impl Display for JsonLogFields<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Field names are our own and need no escapes.
-        self.0.iter().try_for_each(|(name, value)| write!(f, r#","{name}":{value}"#))
+        for (name, value) in self.0 {
+            write!(f, r#","{name}":{value}"#)?;
+        }
+        Ok(())
     }
 }
 

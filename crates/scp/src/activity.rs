@@ -77,7 +77,9 @@ pub(crate) async fn event(
         ScpActivityKind::Tool if agent.is_none() || me.is_subagent() => {
             broker.with_live_state(&me.id, |live| {
                 live.tool_at = wall();
-                tool.iter().for_each(|tool| live.tools.add(tool));
+                if let Some(tool) = tool {
+                    live.tools.add(tool);
+                }
             });
         }
         ScpActivityKind::SessionStart | ScpActivityKind::SessionEnd => {

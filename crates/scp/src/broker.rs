@@ -274,7 +274,8 @@ impl ScpBroker {
 
     /// Deletes the absent endpoints that were last seen before `time`.
     pub(crate) fn forget_before(&self, time: Ms) -> ScpResult<()> {
-        self.db
+        for row in self
+            .db
             .endpoints()?
             .iter()
             .filter(|row| !row.is_present && row.last_seen < time)
@@ -282,7 +283,10 @@ impl ScpBroker {
             .filter(|row| {
                 self.endpoints(|below| self.ancestors(below).contains(&row.id)).is_empty()
             })
-            .try_for_each(|row| self.delete_endpoint(&row.id))
+        {
+            self.delete_endpoint(&row.id)?;
+        }
+        Ok(())
     }
 
     pub(crate) fn touch(&self, id: &str) {

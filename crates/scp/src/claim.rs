@@ -86,7 +86,9 @@ impl ScpEndpointClaim {
                 .into_iter()
                 .flatten(),
         )?;
-        self.model.iter().chain(&self.cwd).try_for_each(|text| params::refuse_secret(text))?;
+        for text in self.model.iter().chain(&self.cwd) {
+            params::refuse_secret(text)?;
+        }
         let mut row = ScpParticipant {
             model: self.model.clone(),
             cwd: self.cwd.clone(),

@@ -136,7 +136,9 @@ async fn check_named_groups(
     if names.is_empty() {
         return Ok(());
     }
-    names.iter().try_for_each(check_name)?;
+    for name in names {
+        check_name(name)?;
+    }
     let groups = fetch_groups(broker).await?;
     if names.iter().filter_map(|name| groups.get(name)).all(is_allowed) {
         return Ok(());

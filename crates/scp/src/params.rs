@@ -35,7 +35,9 @@ pub(crate) fn decode<T: DeserializeOwned>(params: Value) -> ScpResult<T> {
 fn remove_nulls(members: &mut Map<String, Value>) {
     // Keep a null `text`, because the `title` method uses it to clear the title.
     members.retain(|name, value| !value.is_null() || name == "text");
-    members.values_mut().filter_map(Value::as_object_mut).for_each(remove_nulls);
+    for member in members.values_mut().filter_map(Value::as_object_mut) {
+        remove_nulls(member);
+    }
 }
 
 /// Parses an enum value from a string parameter. Used for parameters whose errors must be reported
@@ -122,7 +124,10 @@ pub(crate) fn check_labels(labels: &ScpLabels) -> ScpResult<()> {
     }
     let texts = || labels.iter().flat_map(|(name, value)| [name, value]);
     check_sizes(texts())?;
-    texts().try_for_each(|text| refuse_secret(text))
+    for text in texts() {
+        refuse_secret(text)?;
+    }
+    Ok(())
 }
 
 pub(crate) fn parse_handle(text: &str) -> ScpResult<SessionName> {

@@ -52,8 +52,9 @@ impl SqlStore {
                 let mut rows = table.read_page(from, None)?;
                 while let Some(last) = rows.last() {
                     count += rows.len();
-                    rows.iter()
-                        .try_for_each(|row| tx.execute_deferred(&insert, params_from_iter(row)))?;
+                    for row in &rows {
+                        tx.execute_deferred(&insert, params_from_iter(row))?;
+                    }
                     rows = table.read_page(from, Some(last))?;
                 }
             }

@@ -354,7 +354,8 @@ impl<M: StateMachine> TurnLoop<M> {
             let effects = batch_effects.by_ref().take(input.effects);
             match input.ticket {
                 Some(ticket) if input.how != BatchMode::Free => {
-                    effects.for_each(drop);
+                    // Skips this input's effects.
+                    for _ in effects {}
                     self.machine.refused(ticket, error, now, out);
                 }
                 _ => out.extend(effects),

@@ -61,7 +61,9 @@ impl WalReserve {
             // Open in append mode, so that the zeros follow anything that another writer adds.
             let _ = OpenOptions::new().append(true).open(wal_path).and_then(|mut file| {
                 let zeros = vec![0; WRITE];
-                (self.length..self.most).step_by(WRITE).try_for_each(|_| file.write_all(&zeros))?;
+                for _ in (self.length..self.most).step_by(WRITE) {
+                    file.write_all(&zeros)?;
+                }
                 // Sync now, so that no commit has to wait for it.
                 file.sync_data()
             });

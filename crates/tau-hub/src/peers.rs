@@ -26,9 +26,10 @@ pub async fn fetch_card(node: &TauNode, address: &Address) -> Result<TauCard, Ta
         card.box_key.and(Some(card)).ok_or_else(|| "the card has no valid box_key".to_owned())
     };
     fetch.await.map_err(|why| {
-        let remedy = match address.is_local() && !node.variables.insecure {
-            true => "for a tau on this machine, set TAU_NET_ALLOW_INSECURE=1.",
-            false => "check the address, and that its owner has published a card.",
+        let remedy = if address.is_local() && !node.variables.insecure {
+            "for a tau on this machine, set TAU_NET_ALLOW_INSECURE=1."
+        } else {
+            "check the address, and that its owner has published a card."
         };
         TauHubError::new(Code::UnknownAddress, format!("no tau was found at {address}: {why}"))
             .with_remedy(remedy)

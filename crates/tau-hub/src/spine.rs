@@ -156,14 +156,15 @@ impl TauSpineClient {
                 .headers_mut()
                 .insert("Authorization", format!("Bearer {}", self.token).parse()?);
             request.headers_mut().insert("User-Agent", messaging_egress::USER_AGENT.parse()?);
-            let tls = match target.is_secure() {
-                true => Connector::Rustls(
+            let tls = if target.is_secure() {
+                Connector::Rustls(
                     self.trust
                         .config()
                         .await
                         .map_err(|_| std::io::Error::other("no trusted certificates"))?,
-                ),
-                false => Connector::Plain,
+                )
+            } else {
+                Connector::Plain
             };
             let socket_config = WebSocketConfig::default()
                 .read_buffer_size(4_096)

@@ -125,9 +125,10 @@ pub(crate) async fn post(
         spine.gate.by_ip.count(client, now.mono)?;
     }
 
-    let key = match header.from == own_address {
-        true => spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key),
-        false => sender_key(spine, &header.from, client, now.mono).await,
+    let key = if header.from == own_address {
+        spine.db.run(|tx| mailbox::card(tx)).await?.map(|card| card.sign_key)
+    } else {
+        sender_key(spine, &header.from, client, now.mono).await
     };
     if !envelope.is_signed_by(&key.ok_or(TauSpineHttpError::Code(502, "sender_card_unavailable"))?)
     {

@@ -113,7 +113,9 @@ fn commit(store: &SqlStore, batch: Vec<TauSpineDbCommand>) -> Result<(), StoreEr
         }
         Ok(answers)
     })?;
-    answers.into_iter().for_each(|answer| answer());
+    for answer in answers {
+        answer();
+    }
     // Dropping the senders wakes the callers that wait for the checkpoint.
     if checkpoints.is_empty() { Ok(()) } else { store.checkpoint() }
 }

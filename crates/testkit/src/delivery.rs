@@ -26,7 +26,9 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
     let mut rng = SimRng::stream(seed, 94);
     let offsets = [(); 4].map(|()| rng.below(240_000).cast_signed() - 120_000);
     let mut team = SimTeam::new(seed, seed % 2 == 1, &offsets);
-    trace.into_iter().for_each(|trace| team.world.set_trace(trace));
+    if let Some(trace) = trace {
+        team.world.set_trace(trace);
+    }
     let mut sim = DeliverySim {
         team,
         rng,
@@ -53,7 +55,9 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> SimReport {
     // The longest wait between two tries is a day.
     for _ in 0..2 {
         sim.team.pause(DAY_MS);
-        (0..=VISITOR).for_each(|device| sim.team.switch_on(device));
+        for device in 0..=VISITOR {
+            sim.team.switch_on(device);
+        }
         sim.team.advance(420_000);
     }
     sim.finish(seed)
@@ -91,7 +95,9 @@ impl DeliverySim {
         }
         self.team.advance(2_000);
 
-        (1..=VISITOR).for_each(|device| self.team.switch_off(device));
+        for device in 1..=VISITOR {
+            self.team.switch_off(device);
+        }
         self.team.must(
             CREATOR,
             "channel.create",

@@ -23,7 +23,9 @@ const MAILBOX_KEY: &str = "the-session-key-of-the-mailbox-cli";
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<ExchangeState>) {
     let mut team = SimTeam::new(seed, seed % 2 == 1, &[0, 0]);
-    trace.into_iter().for_each(|trace| team.world.set_trace(trace));
+    if let Some(trace) = trace {
+        team.world.set_trace(trace);
+    }
     let mut sim = ExchangeSim {
         team,
         rng: SimRng::stream(seed, 95),

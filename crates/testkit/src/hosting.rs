@@ -101,7 +101,9 @@ struct HostingSim {
 impl HostingSim {
     fn new(seed: u64, trace: Option<fn(&str)>, is_undefended: bool) -> Self {
         let mut team = SimTeam::new(seed, false, &[0; PEOPLE]);
-        trace.into_iter().for_each(|trace| team.world.set_trace(trace));
+        if let Some(trace) = trace {
+            team.world.set_trace(trace);
+        }
         team.world.hosts_are_unaware = is_undefended;
         team.world.watch.copies = true;
         team.world.start_tap_of_effects();

@@ -145,7 +145,9 @@ impl SimTeam {
 
     /// Lets time pass while every process is off, which costs nothing to simulate.
     pub(crate) fn pause(&mut self, duration: u64) {
-        self.running().into_iter().for_each(|device| self.switch_off(device));
+        for device in self.running() {
+            self.switch_off(device);
+        }
         self.kill(SimProcessId::Relay);
         self.advance(duration);
     }

@@ -368,9 +368,10 @@ fn decode<T: DeserializeOwned>(
 /// Converts an error to `unknown_address`. Keeps the daemon's message if it explains the address
 /// format.
 fn unknown_address(error: ToolError) -> ToolError {
-    let message = match error.reason == Some(Reason::NeedsPersonId) {
-        true => error.message,
-        false => "unknown person, agent or channel".to_owned(),
+    let message = if error.reason == Some(Reason::NeedsPersonId) {
+        error.message
+    } else {
+        "unknown person, agent or channel".to_owned()
     };
     ToolError::new(Code::UnknownAddress, message)
 }

@@ -123,15 +123,18 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         name: &str,
         is_match: impl Fn(&Person) -> bool,
     ) -> Result<PersonId, ToolError> {
-        let unknown_error = || match self.link.is_guarded() {
-            true => ToolError::new(Code::GuardedTurn, GUARDED),
-            false => ToolError {
-                step: Some(FIND_OR_SUGGEST),
-                ..ToolError::new(
-                    Code::UnknownAddress,
-                    format!("no colleague or contact has {name}"),
-                )
-            },
+        let unknown_error = || {
+            if self.link.is_guarded() {
+                ToolError::new(Code::GuardedTurn, GUARDED)
+            } else {
+                ToolError {
+                    step: Some(FIND_OR_SUGGEST),
+                    ..ToolError::new(
+                        Code::UnknownAddress,
+                        format!("no colleague or contact has {name}"),
+                    )
+                }
+            }
         };
         let (found, failed) =
             self.find_contacts(Str::cut(start).ok_or_else(unknown_error)?).await?;

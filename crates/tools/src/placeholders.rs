@@ -22,7 +22,11 @@ pub(crate) fn remove(schema: &Value, arguments: &mut Value) {
                 !is_placeholder || required.any(|other| other == name)
             });
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| remove(&schema["items"], item)),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                remove(&schema["items"], item);
+            }
+        }
         _ => {}
     }
 }

@@ -111,14 +111,18 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 matching_ids.push(*id);
             }
         };
-        self.state().sent.iter().for_each(&mut add_if_matching);
+        for id in &self.state().sent {
+            add_if_matching(id);
+        }
 
         let mut before = None;
         for _ in 0..PAGES {
             let (items, more) = self.inbox_page(key, 200, before).await?;
             for item in &items {
                 add_if_matching(&item.id);
-                item.task_id.iter().for_each(&mut add_if_matching);
+                if let Some(task_id) = &item.task_id {
+                    add_if_matching(task_id);
+                }
             }
             before = items.last().map(|item| EntryCursor { at: item.at, id: item.id });
             if !more || before.is_none() {

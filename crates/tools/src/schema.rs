@@ -237,7 +237,9 @@ fn shorten(schema: &mut Value) {
             }
         }
     }
-    members.get_mut("items").into_iter().for_each(shorten);
+    if let Some(item_schema) = members.get_mut("items") {
+        shorten(item_schema);
+    }
 }
 
 /// Gives each argument without a hint its rule as one.
@@ -247,7 +249,9 @@ fn fill_descriptions(schema: &mut Value) {
         members.entry("description").or_insert(rule);
     }
     if let Some(Value::Object(properties)) = members.get_mut("properties") {
-        properties.values_mut().for_each(fill_descriptions);
+        for property in properties.values_mut() {
+            fill_descriptions(property);
+        }
     }
 }
 

@@ -237,10 +237,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             // If this fails, a result is shown twice rather than never.
             let _ = self.call_daemon::<NewsAck>(&ack).await;
         }
-        workers
-            .iter()
-            .take(rendered_workers.len())
-            .for_each(|worker| self.mark_task_shown(&worker.task));
+        for worker in workers.iter().take(rendered_workers.len()) {
+            self.mark_task_shown(&worker.task);
+        }
         let left_out =
             workers.iter().skip(rendered_workers.len()).map(|worker| worker.name.clone()).collect();
         WorkerListOutput { workers: rendered_workers, left_out }

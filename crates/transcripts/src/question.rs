@@ -78,7 +78,9 @@ impl QuestionSubject {
         if let Some(changed) = &change.lines {
             let file = read_file(repository, Some(&commit.id), &changed.path).unwrap_or_default();
             let mut counts = std::collections::HashMap::<_, usize>::new();
-            file.lines().for_each(|line| *counts.entry(line.trim()).or_default() += 1);
+            for line in file.lines() {
+                *counts.entry(line.trim()).or_default() += 1;
+            }
             let texts = changed.lines.iter().map(|line| line.text.trim());
             unique_lines
                 .extend(texts.filter(|text| counts.get(text) == Some(&1)).map(str::to_owned));

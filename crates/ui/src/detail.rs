@@ -118,7 +118,9 @@ impl<'a> DetailPaneWriter<'a> {
             (Some(Err(why)), _) => self.write_prose(&format!("Cannot show this: {why}."), BAD),
             (Some(Ok(LoadedContent::Task(task))), _) => self.write_delivery_history(task),
             (Some(Ok(LoadedContent::Lines { lines, more, notes })), _) => {
-                notes.iter().for_each(|note| self.write_prose(note, DIM));
+                for note in notes {
+                    self.write_prose(note, DIM);
+                }
                 self.write_conversation_start(lines.is_empty() && notes.is_empty(), *more);
                 let mut previous_source = None;
                 for line in lines {
@@ -131,7 +133,9 @@ impl<'a> DetailPaneWriter<'a> {
                 TuiRowSubject::Thread(ConversationRef::Mail { session, .. }, _),
             ) => {
                 self.write_conversation_start(entries.is_empty(), *more);
-                entries.iter().for_each(|(entry, bodies)| self.write_mail(session, entry, bodies));
+                for (entry, bodies) in entries {
+                    self.write_mail(session, entry, bodies);
+                }
             }
             _ => {}
         }
@@ -160,7 +164,9 @@ impl<'a> DetailPaneWriter<'a> {
                 FactValue::Past(at) | FactValue::Future(at) => self.write_time(fact.label, *at),
             }
         }
-        detail.warnings.iter().for_each(|text| self.write_prose(text, WARN));
+        for text in &detail.warnings {
+            self.write_prose(text, WARN);
+        }
 
         for (index, (heading, body)) in detail.sections.iter().enumerate() {
             match body {

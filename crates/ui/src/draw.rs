@@ -76,7 +76,9 @@ pub(crate) fn draw_screen(app: &mut TuiApp, frame: &mut Frame<'_>) {
         draw_help(frame, body);
     }
     if !app.color {
-        frame.buffer_mut().content.iter_mut().for_each(|cell| cell.fg = Color::Reset);
+        for cell in &mut frame.buffer_mut().content {
+            cell.fg = Color::Reset;
+        }
     }
 }
 
@@ -119,13 +121,19 @@ fn split_body(
     let selected_height = needed_heights
         .get(selected_section)
         .map_or(0, |needs| most.min(*needs).max(3).min(lists.height));
-    heights.get_mut(selected_section).into_iter().for_each(|height| *height = selected_height);
+    if let Some(height) = heights.get_mut(selected_section) {
+        *height = selected_height;
+    }
     for _ in selected_height..lists.height {
         let growable_sections =
             heights.iter_mut().zip(&needed_heights).filter(|(has, needs)| **has < **needs);
         match growable_sections.map(|(has, _)| has).min() {
             Some(height) => *height += 1,
-            None => heights.last_mut().into_iter().for_each(|height| *height += 1),
+            None => {
+                if let Some(height) = heights.last_mut() {
+                    *height += 1;
+                }
+            }
         }
     }
     (Layout::vertical(heights.into_iter().map(Length)).split(lists).to_vec(), detail)

@@ -118,10 +118,12 @@ impl KeyboardReader {
                     enter_mode(self.mode).map_or(KeyboardInput::End, |()| KeyboardInput::Event(Event::FocusGained))
                 }
                 // crossterm reads a closed terminal in an endless loop, and SIGHUP may never come.
-                _ = self.checks.tick(), if self.mode != TerminalMode::Lines => match io::stdin().is_terminal() {
-                    true => continue,
-                    false => KeyboardInput::End,
-                },
+                _ = self.checks.tick(), if self.mode != TerminalMode::Lines => {
+                    if io::stdin().is_terminal() {
+                        continue;
+                    }
+                    KeyboardInput::End
+                }
             };
         }
     }

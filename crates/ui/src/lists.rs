@@ -307,9 +307,10 @@ impl TuiListBuilder<'_> {
     }
 
     fn worker_row(self, row: &WorkerRow) -> TuiListRow {
-        let subject = match row.is_running {
-            true => TuiRowSubject::Agent(row.name.clone()),
-            false => TuiRowSubject::Work(row.task),
+        let subject = if row.is_running {
+            TuiRowSubject::Agent(row.name.clone())
+        } else {
+            TuiRowSubject::Work(row.task)
         };
         let cells = row.cells(self.now).map(|(text, tone)| cell(&text, theme::tone_style(tone)));
         TuiListRow { subject, cells: cells.into(), note: None }

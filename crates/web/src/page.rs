@@ -168,11 +168,14 @@ impl WebActionRequest {
         mailbox: &Register,
     ) -> Result<WebActionResponse, ActionError> {
         let Self { action, text, key } = self;
-        let send = async |to| match text.trim().is_empty() {
-            true => Err(ActionError::new("the text is empty")),
-            false => calls::send(client, mailbox, &to, &text, key.as_str())
-                .await
-                .map(WebActionResponse::Done),
+        let send = async |to| {
+            if text.trim().is_empty() {
+                Err(ActionError::new("the text is empty"))
+            } else {
+                calls::send(client, mailbox, &to, &text, key.as_str())
+                    .await
+                    .map(WebActionResponse::Done)
+            }
         };
         let agent_destination = |address: SessionAddress, reply_to, task| {
             MessageDestination::Agent { address: address.to_string(), reply_to, task }
@@ -287,8 +290,16 @@ impl WebPageLoader {
 fn escape(value: &mut Value) {
     match value {
         Value::String(text) => *text = terminal_safe(text),
-        Value::Array(items) => items.iter_mut().for_each(escape),
-        Value::Object(members) => members.values_mut().for_each(escape),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                escape(item);
+            }
+        }
+        Value::Object(members) => {
+            for member in members.values_mut() {
+                escape(member);
+            }
+        }
         _ => {}
     }
 }

@@ -94,8 +94,9 @@ pub(crate) fn shape_error(path: &str) -> Misshape {
 pub(crate) fn deserialize_true_flag<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<bool, D::Error> {
-    match bool::deserialize(deserializer)? {
-        true => Ok(true),
-        false => Err(serde::de::Error::custom("only true")),
+    if bool::deserialize(deserializer)? {
+        Ok(true)
+    } else {
+        Err(serde::de::Error::custom("only true"))
     }
 }

@@ -57,9 +57,8 @@ pub(super) fn run(program: &OsStr, args: &[OsString]) -> ExitCode {
         return NOT_RUN.into();
     };
     let is_piped = order.is_piped;
-    let write = |line: &str| match is_piped {
-        true => writeln!(io::stdout(), "{line}"),
-        false => writeln!(&keeper, "{line}"),
+    let write = |line: &str| {
+        if is_piped { writeln!(io::stdout(), "{line}") } else { writeln!(&keeper, "{line}") }
     };
     let report_outcome =
         |outcome: Result<&Worker, &WorkerError>| write(&serde_json::json!(outcome).to_string());

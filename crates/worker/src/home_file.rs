@@ -44,10 +44,12 @@ pub fn change<File: DeserializeOwned + Serialize + Default, T>(
     let outcome = change(&mut contents);
     let contents = serde_json::to_value(contents).map_err(|error| unusable(&path, &error))?;
 
-    let write_result = match contents == serde_json::json!(File::default()) {
-        true if files::is_gone(&path) => Ok(()),
-        true => std::fs::remove_file(&path),
-        false => files::replace(&path, format!("{contents:#}\n").as_bytes()),
+    let write_result = if contents != serde_json::json!(File::default()) {
+        files::replace(&path, format!("{contents:#}\n").as_bytes())
+    } else if files::is_gone(&path) {
+        Ok(())
+    } else {
+        std::fs::remove_file(&path)
     };
     write_result.map(|()| outcome).map_err(|error| unusable(&path, &error))
 }

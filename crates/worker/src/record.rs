@@ -277,9 +277,9 @@ impl WorkerRunRecord {
         files::replace(&path, &serde_json::to_vec(&trimmed_record)?).with_path("write", &path)?;
 
         let other_folders = WorkerRecordFolder::ALL.into_iter().filter(|other| *other != shelf);
-        other_folders
-            .filter_map(|other| other.file(place, task))
-            .for_each(|file| drop(fs::remove_file(file)));
+        for file in other_folders.filter_map(|other| other.file(place, task)) {
+            drop(fs::remove_file(file));
+        }
         Ok(())
     }
 
@@ -411,7 +411,9 @@ impl WorkerRunRecord {
 
         let age = |path: &Path| path.metadata().ok()?.modified().ok()?.elapsed().ok();
         let expired = WorkerRecordFolder::Closed.files(place).filter(|path| age(path) > Some(KEPT));
-        expired.for_each(|path| drop(fs::remove_file(path)));
+        for path in expired {
+            drop(fs::remove_file(path));
+        }
         Ok(())
     }
 }

@@ -223,7 +223,9 @@ impl PlannedCheck {
             break;
         }
 
-        failure.iter().for_each(|line| on_line(line));
+        if let Some(line) = &failure {
+            on_line(line);
+        }
         Ok((failure.is_none(), output::tail(&output_tail, KEPT_BYTES).to_owned()))
     }
 }
@@ -270,8 +272,8 @@ fn stream_output(
 
     // A process that has escaped could keep the pipe open, and write for ever.
     const MOST_BUFFERED_PIECES: usize = 1_000;
-    std::iter::from_fn(|| lines.recv_timeout(LINGER).ok())
-        .take(MOST_BUFFERED_PIECES)
-        .for_each(|line| on_line(&line));
+    for line in std::iter::from_fn(|| lines.recv_timeout(LINGER).ok()).take(MOST_BUFFERED_PIECES) {
+        on_line(&line);
+    }
     Ok(status)
 }

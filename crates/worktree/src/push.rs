@@ -357,12 +357,11 @@ impl PushPlan {
         }
 
         let hooks = plan.applicable_hooks();
-        let git = match !plan.hooks.is_empty() && hooks.has_push_hook() {
-            true => {
-                let stage = StageCheckout::prepare(&plan.claimed.worktree, target, branch, commit)?;
-                with_prompt_policy(stage.git_with_hooks(&hooks)?, self.can_prompt)
-            }
-            false => network_git.with_programs(&target.programs, &target.main_checkout.folder)?,
+        let git = if !plan.hooks.is_empty() && hooks.has_push_hook() {
+            let stage = StageCheckout::prepare(&plan.claimed.worktree, target, branch, commit)?;
+            with_prompt_policy(stage.git_with_hooks(&hooks)?, self.can_prompt)
+        } else {
+            network_git.with_programs(&target.programs, &target.main_checkout.folder)?
         };
         let expected_tip = self.record.done.as_ref().map(|_| plan.ours.as_str());
         let link = remote.push(&git, commit, branch, expected_tip)?;

@@ -211,15 +211,16 @@ impl Repository {
 
     /// Returns a commit's id.
     pub fn resolve(&self, git_ref: &str) -> Result<String, RepositoryError> {
-        let id = match git_ref.starts_with("refs/heads/") {
-            true => self.run(&["show-ref", "--verify", "--hash", git_ref]),
-            false => self.run(&[
+        let id = if git_ref.starts_with("refs/heads/") {
+            self.run(&["show-ref", "--verify", "--hash", git_ref])
+        } else {
+            self.run(&[
                 "rev-parse",
                 "--quiet",
                 "--verify",
                 "--end-of-options",
                 &format!("{git_ref}^{{commit}}"),
-            ]),
+            ])
         };
 
         id.ok().filter(|id| git::is_object_id(id)).ok_or_else(|| RepositoryError::NoCommit {

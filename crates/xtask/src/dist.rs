@@ -89,7 +89,9 @@ fn build(words: &[&str]) -> Result<String, String> {
 
     let platform = options.platform;
     // Check before the long build, so that a missing tool or a wrong folder is reported at once.
-    options.formats.iter().try_for_each(|format| format.check_tools())?;
+    for format in &options.formats {
+        format.check_tools()?;
+    }
     std::fs::create_dir_all(&options.out).map_err(with_path(&options.out))?;
     let out = messaging_runtime::files::real(&options.out).map_err(with_path(&options.out))?;
     let work =

@@ -288,9 +288,12 @@ impl FileSecretScanner {
         let is_utf16 = matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]);
         let is_text = || is_utf16 || !bytes.iter().take(8_000).any(|byte| *byte == 0);
         let scans_all_secrets = *self.finds_others.get_or_insert_with(is_text);
-        let find = |bytes: &[u8]| match self.own_keys.contains_key(bytes) {
-            true => Some(secrets::Kind::PrivateKey),
-            false => scans_all_secrets.then(|| secrets::find_in_bytes(bytes)).flatten(),
+        let find = |bytes: &[u8]| {
+            if self.own_keys.contains_key(bytes) {
+                Some(secrets::Kind::PrivateKey)
+            } else {
+                scans_all_secrets.then(|| secrets::find_in_bytes(bytes)).flatten()
+            }
         };
 
         self.tail.extend(bytes.iter().take(OVERLAP));

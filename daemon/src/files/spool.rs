@@ -80,9 +80,10 @@ impl FileSpool {
     pub(super) fn persist(&self, id: FileId, file: &File, upload: bool) -> io::Result<()> {
         file.sync_all()?;
         fs::rename(self.path(id, PART), self.path(id, if upload { UP } else { LOCAL }))?;
-        [&self.folder, &self.folder.join("..")]
-            .into_iter()
-            .try_for_each(|folder| files::sync(folder))
+        for folder in [&self.folder, &self.folder.join("..")] {
+            files::sync(folder)?;
+        }
+        Ok(())
     }
 
     /// Opens a complete file.

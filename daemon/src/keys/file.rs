@@ -124,8 +124,16 @@ fn write(path: &Path, mut value: Value) -> io::Result<()> {
 fn wipe(value: &mut Value) {
     match value {
         Value::String(text) => text.zeroize(),
-        Value::Array(items) => items.iter_mut().for_each(wipe),
-        Value::Object(members) => members.values_mut().for_each(wipe),
+        Value::Array(items) => {
+            for item in items.iter_mut() {
+                wipe(item);
+            }
+        }
+        Value::Object(members) => {
+            for member in members.values_mut() {
+                wipe(member);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
 }

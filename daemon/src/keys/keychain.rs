@@ -70,9 +70,10 @@ pub(super) fn run_program(
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeychainError {
     /// This system has no keychain, or its keychain lacks the chosen option.
-    #[error("{}", match cfg!(target_os = "linux") {
-        true => "a keychain file and a prompt are available only on macOS",
-        false => "the keychain is available only on macOS and Linux",
+    #[error("{}", if cfg!(target_os = "linux") {
+        "a keychain file and a prompt are available only on macOS"
+    } else {
+        "the keychain is available only on macOS and Linux"
     })]
     Unsupported,
     /// Linux's Secret Service does not answer.

@@ -189,7 +189,9 @@ fn an_unreadable_keychain_never_looks_like_a_home_without_keys() {
     check(KeychainError::Denied);
     rig.keychain.steps.set(None);
     for secret in ["{", &file::to_keychain_secret(&identity(2))] {
-        rig.keychain.items.borrow_mut().values_mut().for_each(|item| *item = secret.to_owned());
+        for item in rig.keychain.items.borrow_mut().values_mut() {
+            *item = secret.to_owned();
+        }
         check(KeychainError::Damaged);
         assert_eq!(rig.keychain.count(), 1);
     }

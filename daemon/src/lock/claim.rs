@@ -73,13 +73,14 @@ impl HomeClaimOwner {
     /// locks.
     fn may_run(&self, me: &Self) -> bool {
         let is_same_boot = self.world.split(' ').next() == me.world.split(' ').next();
-        match self.host == me.host {
-            _ if !self.shared && !me.shared => false,
-            true if self.world == me.world => {
-                self.process.is_some_and(|process| process.is_running())
-            }
-            true => is_same_boot,
-            false => true,
+        if !self.shared && !me.shared {
+            false
+        } else if self.host != me.host {
+            true
+        } else if self.world == me.world {
+            self.process.is_some_and(|process| process.is_running())
+        } else {
+            is_same_boot
         }
     }
 }

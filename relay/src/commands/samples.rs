@@ -87,10 +87,7 @@ fn parse_sample(line: &str) -> Option<MetricSample> {
         Some((name, rest)) => (name, rest),
         None => line.split_once(' ')?,
     };
-    let (labels, value) = match line.contains('{') {
-        true => rest.split_once("} ")?,
-        false => ("", rest),
-    };
+    let (labels, value) = if line.contains('{') { rest.split_once("} ")? } else { ("", rest) };
     let pairs = labels.split(',').filter(|pair| !pair.is_empty()).map(|pair| {
         let (label, word) = pair.split_once('=')?;
         let label_value = word.strip_prefix('"')?.strip_suffix('"')?;

@@ -244,10 +244,9 @@ impl StoredFileIndex {
 
     /// Expires the matching files immediately.
     pub(super) fn expire(&mut self, which: impl Fn(&StoredFileKey) -> bool) {
-        self.files
-            .values_mut()
-            .filter(|entry| which(&entry.name))
-            .for_each(|entry| entry.written_at = None);
+        for entry in self.files.values_mut().filter(|entry| which(&entry.name)) {
+            entry.written_at = None;
+        }
     }
 
     /// Expires the uploads that have been idle for too long.

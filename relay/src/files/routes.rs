@@ -157,7 +157,9 @@ impl RelayFileService {
             |index: &mut StoredFileIndex, free| index.reserve(name, siblings.as_deref(), free, now);
         match self.claim_space(objects, reserve).await? {
             Ok(demands) => {
-                demands.into_iter().for_each(|demand| self.warnings.warn_if_near(demand, &self.log))
+                for demand in demands {
+                    self.warnings.warn_if_near(demand, &self.log);
+                }
             }
             Err(over) => return limit_response(over),
         }

@@ -16,7 +16,9 @@ fn files(path: &str) -> Vec<(String, String)> {
     fn walk(path: &Path, found: &mut Vec<PathBuf>) {
         if path.is_dir() {
             let entries = std::fs::read_dir(path).unwrap();
-            entries.for_each(|entry| walk(&entry.unwrap().path(), found));
+            for entry in entries {
+                walk(&entry.unwrap().path(), found);
+            }
         } else {
             found.push(path.to_owned());
         }

@@ -58,10 +58,12 @@ impl ChannelRepairArgs {
                     "{name} left or was removed, so only your answer in a terminal adds them again.\n"
                 ));
             }
-            let choice = match context.globals.yes {
-                true if was_removed => RepairChoice::Skip,
-                true => RepairChoice::Add,
-                false => ask(&name, is_listed).await?,
+            let choice = if !context.globals.yes {
+                ask(&name, is_listed).await?
+            } else if was_removed {
+                RepairChoice::Skip
+            } else {
+                RepairChoice::Add
             };
             match choice {
                 RepairChoice::Add => add.push(person.clone()),

@@ -81,11 +81,10 @@ impl ContactListArgs {
             && !context.globals.json
             && visible_entries.iter().any(|entry| entry.kept.is_some());
         // This call fails in an agent's shell, in which case none of the person's agents is hidden.
-        let local_agents = match hides_finished_agents || context.screen.tty {
-            true => {
-                link.call::<call::AgentsList>(&ListAgents::ALL).await.unwrap_or_default().agents
-            }
-            false => Vec::new(),
+        let local_agents = if hides_finished_agents || context.screen.tty {
+            link.call::<call::AgentsList>(&ListAgents::ALL).await.unwrap_or_default().agents
+        } else {
+            Vec::new()
         };
         if hides_finished_agents {
             let hidden_agents = finished_agents(&link, &local_agents).await?;

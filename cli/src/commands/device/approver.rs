@@ -107,13 +107,12 @@ async fn add(
         .approvers
         .iter()
         .any(|approver| approver.device == device.device && approver.supported);
-    let next_step_hint = match is_supported {
-        true => format!(
-            "Next: answer prompts on {label}, in `messaging ui` or with `messaging request`."
-        ),
-        false => format!(
+    let next_step_hint = if is_supported {
+        format!("Next: answer prompts on {label}, in `messaging ui` or with `messaging request`.")
+    } else {
+        format!(
             "Next: start the daemon on {label}, in version 0.2.0 or later. It gets no prompt before."
-        ),
+        )
     };
     Ok(CliOutput::of(
         &approver_list,

@@ -74,7 +74,9 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
         context.print_note("Rebuilt the relay's database.");
     }
     if !plans.is_empty() {
-        plans.iter().try_for_each(HarnessSetupPlan::apply).map_err(to_cli_error)?;
+        for plan in &plans {
+            plan.apply().map_err(to_cli_error)?;
+        }
         context.print_note("Done. Restart those harnesses.");
     }
     Ok(true)

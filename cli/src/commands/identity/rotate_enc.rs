@@ -62,11 +62,12 @@ impl IdentityRotateEncArgs {
 
         let rotate_result =
             link.call::<call::IdentityRotateEnc>(&params).await.map_err(|fault| {
-                match is_paused && !params.allow_classical {
-                    true => fault.with_remedy(
+                if is_paused && !params.allow_classical {
+                    fault.with_remedy(
                         "ask the relay's operator to upgrade it, or add --allow-classical.",
-                    ),
-                    false => fault,
+                    )
+                } else {
+                    fault
                 }
             })?;
 

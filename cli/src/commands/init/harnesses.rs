@@ -78,9 +78,10 @@ impl InitHarnessPlan {
                     permission_lines.push(line.clone());
                 }
             }
-            let effect = match harness.runs_unattended() {
-                true => "add our tools, and let messages wake idle agents",
-                false => "add the messaging tools",
+            let effect = if harness.runs_unattended() {
+                "add our tools, and let messages wake idle agents"
+            } else {
+                "add the messaging tools"
             };
             steps.push(format!("Set up {}: {effect}", harness.title()));
             steps.extend(change_lines(plan).map(|line| format!("    {line}")));

@@ -350,12 +350,11 @@ fn describe_offer_plan(
             .map(|sender| format!("- {}  {}", sender.name, fingerprint(&sender.device))),
     );
     lines.push(
-        match offer.agents {
-            true => {
-                "Their agents can send tasks without asking anyone, so this offer is a way out of \
+        if offer.agents {
+            "Their agents can send tasks without asking anyone, so this offer is a way out of \
                  their sandboxes."
-            }
-            false => "Only a person's terminal or paired browser can send a task, not an agent.",
+        } else {
+            "Only a person's terminal or paired browser can send a task, not an agent."
         }
         .to_owned(),
     );

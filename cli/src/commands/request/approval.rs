@@ -53,12 +53,12 @@ pub(super) async fn answer(
         Answer::Decline => false,
         Answer::Always if offers_always(approval) && !all => true,
         _ => {
-            let error_message = match approval.can_always {
-                true if answer == Answer::Always => {
-                    "`always` must be typed in a terminal, without --all"
-                }
-                true => "a permission prompt can only be allowed or denied",
-                false => "this permission prompt can only be allowed once, or denied",
+            let error_message = if !approval.can_always {
+                "this permission prompt can only be allowed once, or denied"
+            } else if answer == Answer::Always {
+                "`always` must be typed in a terminal, without --all"
+            } else {
+                "a permission prompt can only be allowed or denied"
             };
             let fault = CliError::new(Code::InvalidRequest, error_message);
             return Err(
@@ -71,17 +71,19 @@ pub(super) async fn answer(
         .map_err(|_| CliError::usage("the reason is too long", "use at most 2,000 characters."))?;
     let is_question =
         allow && approval.can_allow && !(approval.questions().is_empty() && answers.is_empty());
-    let params = match is_question {
-        true => permission::build_question_answers(approval, &answers).map_err(|why| {
+    let params = if is_question {
+        permission::build_question_answers(approval, &answers).map_err(|why| {
             CliError::usage(
                 why,
                 format!(
                     "see `messaging request show {id}`, and give one --answer for each question."
                 ),
             )
-        })?,
-        false if answer == Answer::Always => permission::build_always_answer(id),
-        false => AnswerApproval { id, allow, reason }.into(),
+        })?
+    } else if answer == Answer::Always {
+        permission::build_always_answer(id)
+    } else {
+        AnswerApproval { id, allow, reason }.into()
     };
 
     let chosen_answers = render::safe_line(
@@ -93,19 +95,22 @@ pub(super) async fn answer(
         context.print_to_stderr(&render_for_confirmation(approval));
     }
     if needs_confirmation {
-        let question = match params.always {
-            true => permission::always_question(approval),
-            false if is_question => format!("Answer {}: {chosen_answers}.", approval.asker()),
-            false => permission::once_question(approval),
+        let question = if params.always {
+            permission::always_question(approval)
+        } else if is_question {
+            format!("Answer {}: {chosen_answers}.", approval.asker())
+        } else {
+            permission::once_question(approval)
         };
         if !context.confirm(&question).await? {
             return Ok(CliOutput::declined());
         }
     }
     let answer_result = link.call::<call::ApprovalAnswer>(&params).await;
-    let remedy = match approval.can_deny {
-        true => "check `messaging request list`.",
-        false => "answer it in the agent's window.",
+    let remedy = if approval.can_deny {
+        "check `messaging request list`."
+    } else {
+        "answer it in the agent's window."
     };
     let unconfirmed_remedy = "check `messaging status` and `messaging request list`, and answer again if it is still listed.";
     answer_result.map_err(|fault| {
@@ -114,10 +119,12 @@ pub(super) async fn answer(
             .with_remedy_for_code(Code::InvalidState, remedy)
             .with_remedy_for_code(Code::RelayUnavailable, unconfirmed_remedy)
     })?;
-    let text = match is_question {
-        true => format!("Answered {}: {chosen_answers}", approval.asker()),
-        false if params.always => permission::ALLOWED_ALWAYS.to_owned(),
-        false => wording::describe_answer(approval, allow),
+    let text = if is_question {
+        format!("Answered {}: {chosen_answers}", approval.asker())
+    } else if params.always {
+        permission::ALLOWED_ALWAYS.to_owned()
+    } else {
+        wording::describe_answer(approval, allow)
     };
     Ok(CliOutput::new(json!({"answered": [id]}), text + "\n"))
 }

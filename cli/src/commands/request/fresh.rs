@@ -37,9 +37,10 @@ pub(super) async fn allow(
     let report =
         super::show::report_request(&OutputSettings::for_questions(), link, &request).await?;
     context.print_to_stderr(&(report.text + "\n"));
-    match context.confirm(&fresh.confirmation(&runner.describe_provider())).await? {
-        true => approve(context, link, &fresh, runner).await,
-        false => Ok(CliOutput::declined()),
+    if context.confirm(&fresh.confirmation(&runner.describe_provider())).await? {
+        approve(context, link, &fresh, runner).await
+    } else {
+        Ok(CliOutput::declined())
     }
 }
 
@@ -97,9 +98,10 @@ async fn approve(
 }
 
 fn to_cli_error(error: ActionError) -> CliError {
-    match error.is_daemon_away {
-        true => CliError::new(Code::DaemonUnavailable, error.why),
-        false => CliError::new(Code::InvalidRequest, error.why)
-            .with_remedy("omit --fresh, so that the agent's own window answers."),
+    if error.is_daemon_away {
+        CliError::new(Code::DaemonUnavailable, error.why)
+    } else {
+        CliError::new(Code::InvalidRequest, error.why)
+            .with_remedy("omit --fresh, so that the agent's own window answers.")
     }
 }

@@ -58,9 +58,9 @@ impl RequestListArgs {
             table.add_row(request_row(context, &names, request));
         }
         let approvals = link.approvals().await.approvals;
-        approvals.iter().for_each(|approval| {
-            table.add_row(super::approval::approval_row(&context.screen, approval))
-        });
+        for approval in &approvals {
+            table.add_row(super::approval::approval_row(&context.screen, approval));
+        }
         let warnings = waiting_requests
             .requests
             .iter()
@@ -126,10 +126,12 @@ const ALL_ANSWERS: &str = "`messaging allow ID [--always]` or `messaging deny ID
 fn answer_hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
     let format_hint = |whom: &str, verbs: &str| format!("Answer {whom}with {verbs}.");
     let hint_for_prompt = |approval: &Approval| {
-        let verbs = match approval.can_allow {
-            true if super::approval::offers_always(approval) => ALL_ANSWERS,
-            true => "`messaging allow ID` or `messaging deny ID`",
-            false => "`messaging deny ID`",
+        let verbs = if !approval.can_allow {
+            "`messaging deny ID`"
+        } else if super::approval::offers_always(approval) {
+            ALL_ANSWERS
+        } else {
+            "`messaging allow ID` or `messaging deny ID`"
         };
         format_hint(&format!("{} ", approval.asker()), verbs)
     };

@@ -50,7 +50,9 @@ impl StatusCommandData {
         }
         if !self.shares.is_empty() {
             let mut facts = KeyValueList::default();
-            self.shares.iter().for_each(|share| share.add_to_status(&mut facts));
+            for share in &self.shares {
+                share.add_to_status(&mut facts);
+            }
             parts.push(facts.render(screen));
         }
         parts.push(self.health_line(screen));

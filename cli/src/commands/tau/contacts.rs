@@ -102,9 +102,10 @@ impl TauAllowArgs {
             return Ok(CliOutput::declined());
         }
         let contact = contact_actions::set_agents_allowed(&node, &address, !self.off)?;
-        let text = match self.off {
-            true => format!("agents can only reply to {address}\n"),
-            false => format!("agents can write to {address} as me/{}\n", contact.session),
+        let text = if self.off {
+            format!("agents can only reply to {address}\n")
+        } else {
+            format!("agents can write to {address} as me/{}\n", contact.session)
         };
         Ok(CliOutput::of(&contact, text))
     }
@@ -117,11 +118,14 @@ pub(super) fn list(context: &CliContext) -> Result<CliOutput, CliError> {
         "No tau contacts. Add one with `messaging tau add ADDRESS`.",
     );
     for contact in &contacts {
-        let peer_text_cell = |text: &PeerText| match text.is_empty() {
-            true => TableCell::empty(),
-            false => TableCell::from_peer_text(
-                &untrusted::render_line(context, contact.address.as_str(), text).into(),
-            ),
+        let peer_text_cell = |text: &PeerText| {
+            if text.is_empty() {
+                TableCell::empty()
+            } else {
+                TableCell::from_peer_text(
+                    &untrusted::render_line(context, contact.address.as_str(), text).into(),
+                )
+            }
         };
         table.add_row([
             TableCell::id(&contact.address),

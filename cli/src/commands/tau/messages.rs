@@ -109,17 +109,10 @@ fn render_log_entry(context: &CliContext, entry: &TauLogEntry) -> String {
         entry.address,
         entry.id
     );
-    let body = match entry.text.is_empty() {
-        true => untrusted::render_block(
-            context,
-            entry.address.as_str(),
-            FenceKind::Message,
-            &entry.text,
-        ),
-        false => {
-            wrap_with_prefix(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n")
-                + "\n"
-        }
+    let body = if entry.text.is_empty() {
+        untrusted::render_block(context, entry.address.as_str(), FenceKind::Message, &entry.text)
+    } else {
+        wrap_with_prefix(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n"
     };
     screen.paint(TextStyle::Strong, &header_line) + "\n" + &body
 }

@@ -123,7 +123,9 @@ impl AttachArgs {
                     "check that the harness is on your PATH.",
                 )
             })?;
-        warnings.iter().for_each(|warning| context.print_note(&format!("Warning: {warning}")));
+        for warning in &warnings {
+            context.print_note(&format!("Warning: {warning}"));
+        }
 
         let review_hint = if record.worktree().is_some() {
             format!(", or review it with `messaging diff {name}`")

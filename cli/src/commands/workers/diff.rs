@@ -64,11 +64,10 @@ impl DiffArgs {
 
         let work = FoundWork::find(context, caller, "diff", self.name).await?;
         let FoundWork { name, worktree, .. } = &work;
-        let (key, diff) = match self.stat {
-            true => {
-                ("stat", worktree.diff_stat(&current_folder(), &self.paths, context.screen.width))
-            }
-            false => ("diff", worktree.diff(&current_folder(), &self.paths)),
+        let (key, diff) = if self.stat {
+            ("stat", worktree.diff_stat(&current_folder(), &self.paths, context.screen.width))
+        } else {
+            ("diff", worktree.diff(&current_folder(), &self.paths))
         };
         let WorkDiff { bytes, unshown } =
             diff.map_err(|error| worktree_error(context, name, &error))?;
@@ -112,16 +111,18 @@ impl DiffArgs {
         }
 
         let report = CliOutput::new(json, escaped_text);
-        Ok(match text.is_empty() {
-            true if !self.paths.is_empty() => report.with_note("No changes in those paths."),
-            true => report.with_note("No changes."),
-            false
-                if !worktree.has_unmerged_commits(&current_folder())
-                    && !worktree.has_uncommitted_files() =>
-            {
-                report.with_note("This work is already merged.")
+        Ok(if text.is_empty() {
+            if !self.paths.is_empty() {
+                report.with_note("No changes in those paths.")
+            } else {
+                report.with_note("No changes.")
             }
-            false => report,
+        } else if !worktree.has_unmerged_commits(&current_folder())
+            && !worktree.has_uncommitted_files()
+        {
+            report.with_note("This work is already merged.")
+        } else {
+            report
         })
     }
 }

@@ -60,7 +60,9 @@ pub(super) async fn run(
     let ended_workers: Vec<_> =
         awaiting_review.iter().map(|ended| ended.record.worker.clone()).collect();
     let namesakes = WorkerNamesakes::new(context.socket_location()?, workers.clone(), !is_agent);
-    awaiting_review.iter_mut().for_each(|ended| namesakes.rename_for_display(&mut ended.record));
+    for ended in &mut awaiting_review {
+        namesakes.rename_for_display(&mut ended.record);
+    }
     workers.retain(|worker| all || worker.result.is_none());
 
     let activities = caller.activities().await;
@@ -143,9 +145,10 @@ fn next_command(ended: &WorkerAwaitingReview) -> String {
 /// Describes a waiting worker for a script or a model.
 fn describe_waiting_worker(context: &CliContext, ended: &WorkerAwaitingReview) -> String {
     // A model gets a report only inside a fence, from `workers show`.
-    let report = match context.caller().is_agent() {
-        true => String::new(),
-        false => format!(": {}", one_line(&ended.report(), 200)),
+    let report = if context.caller().is_agent() {
+        String::new()
+    } else {
+        format!(": {}", one_line(&ended.report(), 200))
     };
     let name = ended.record.handle();
     let step = match ended.facts.request_link_or_branch() {

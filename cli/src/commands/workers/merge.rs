@@ -138,9 +138,10 @@ impl MergeArgs {
             "Next: {}`messaging workers clean {name}` removes its worktree and branch.",
             rebase_hint.unwrap_or_default()
         );
-        let source = match context.screen.tty {
-            true => worktree.branch_display_name(&merged.branch),
-            false => merged.branch.clone(),
+        let source = if context.screen.tty {
+            worktree.branch_display_name(&merged.branch)
+        } else {
+            merged.branch.clone()
         };
         let text = fence_worker_text(context, name.as_str(), summary(&merged, &source).trim_end());
         Ok(CliOutput::of(&merged, text + "\n").with_note(next_step_hint))

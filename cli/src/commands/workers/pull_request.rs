@@ -237,12 +237,10 @@ async fn confirm_findings(
         request.findings().iter().flat_map(|finding| wrap_for_prompt(&finding.sentence)).collect();
     print_rows(context, work, &rows);
 
-    match can_ask(context) {
-        true => {
-            prompt::confirm(&format!("Nothing has been pushed yet, because {terminal_reason}."))
-                .await
-        }
-        false => Err(needs_terminal_error(context, work, &terminal_reason)),
+    if can_ask(context) {
+        prompt::confirm(&format!("Nothing has been pushed yet, because {terminal_reason}.")).await
+    } else {
+        Err(needs_terminal_error(context, work, &terminal_reason))
     }
 }
 

@@ -104,7 +104,9 @@ pub(super) async fn given_or_only_worker(
     });
     let mut waiting =
         messaging_worker::WorkerAwaitingReview::all(&context.socket_location()?, &workers);
-    waiting.iter_mut().for_each(|ended| name_index.rename_for_display(&mut ended.record));
+    for ended in &mut waiting {
+        name_index.rename_for_display(&mut ended.record);
+    }
     let waiting = waiting.iter().filter(|ended| ended.record.worker.branch.is_some());
     let waiting_workers =
         waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));

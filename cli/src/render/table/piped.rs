@@ -88,7 +88,10 @@ fn collect_tables(root: &Path, path: &Path, lines: &mut Vec<String>) {
         let mut entries: Vec<_> =
             fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()).collect();
         entries.sort();
-        return entries.iter().for_each(|entry| collect_tables(root, entry, lines));
+        for entry in &entries {
+            collect_tables(root, entry, lines);
+        }
+        return;
     }
 
     let name = path.strip_prefix(root).unwrap().to_str().unwrap().replace('\\', "/");

@@ -42,7 +42,9 @@ impl MerkleLog {
     /// Creates a log from these leaf hashes.
     pub fn of(leaves: impl IntoIterator<Item = NodeHash>) -> Self {
         let mut log = Self::new();
-        leaves.into_iter().for_each(|leaf| log.push(leaf));
+        for leaf in leaves {
+            log.push(leaf);
+        }
         log
     }
 

@@ -32,9 +32,10 @@ impl KeysSeq {
     #[must_use]
     pub fn next(self, marked: bool) -> Self {
         let next = Self(self.0.saturating_add(1));
-        match marked {
-            true => Self(next.0.checked_next_multiple_of(MARK).unwrap_or(u64::MAX)),
-            false => Self(next.0.saturating_add(next.is_marked().into())),
+        if marked {
+            Self(next.0.checked_next_multiple_of(MARK).unwrap_or(u64::MAX))
+        } else {
+            Self(next.0.saturating_add(next.is_marked().into()))
         }
     }
 }

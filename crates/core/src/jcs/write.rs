@@ -113,11 +113,15 @@ fn write_object(
         }
     };
     if members.keys().is_sorted_by(|a, b| utf16_order(a, b) == Ordering::Less) {
-        members.iter().try_for_each(|(name, value)| write_member(name, value))?;
+        for (name, value) in members {
+            write_member(name, value)?;
+        }
     } else {
         let mut sorted_members: Vec<_> = members.iter().collect();
         sorted_members.sort_unstable_by(|(a, _), (b, _)| utf16_order(a, b));
-        sorted_members.into_iter().try_for_each(|(name, value)| write_member(name, value))?;
+        for (name, value) in sorted_members {
+            write_member(name, value)?;
+        }
     }
     out.push('}');
     Ok(())

@@ -49,7 +49,9 @@ impl<'a> PrecomputedKey<'a> {
             return false;
         };
         let mut hash = Sha512::new().chain_update(sig.r_bytes()).chain_update(self.bytes);
-        pieces.iter().for_each(|piece| hash.update(piece));
+        for piece in pieces {
+            hash.update(piece);
+        }
         let challenge_scalar = Scalar::from_bytes_mod_order_wide(&hash.finalize().into());
         let expected_r = sum(&[
             self.base.0.multiply(&signature_scalar),

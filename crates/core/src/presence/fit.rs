@@ -59,7 +59,9 @@ impl Draft {
             if count_fitting_sessions(&sessions, bytes_left) == sessions.len() {
                 break;
             }
-            sessions.iter_mut().for_each(strip);
+            for session in &mut sessions {
+                strip(session);
+            }
         }
         sessions.truncate(count_fitting_sessions(&sessions, bytes_left));
         payload.sessions = List::first(sessions);

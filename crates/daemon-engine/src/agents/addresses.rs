@@ -231,17 +231,17 @@ pub(crate) fn resolve<'e>(
         .realm
         .devices_of(&address.person)
         .any(|device| !engine.is_this_device(&device.machine));
-    let unknown_session_error = match is_own
+    let unknown_session_error = if is_own
         && !workers::sessions(view, Some(&address.session))?.is_empty()
     {
-        true => CallError::with_reason(Code::UnknownSession, Reason::WorkerEnded),
-        false if !engine.link.is_ready() && address.label.is_none() && has_other_device => {
-            CallError::with_reason(Code::UnknownSession, Reason::AgentsUnknown)
-        }
-        false => CallError::refused(
+        CallError::with_reason(Code::UnknownSession, Reason::WorkerEnded)
+    } else if !engine.link.is_ready() && address.label.is_none() && has_other_device {
+        CallError::with_reason(Code::UnknownSession, Reason::AgentsUnknown)
+    } else {
+        CallError::refused(
             Code::UnknownSession,
             "that person lists no agent with that name; a new agent is listed a few seconds after it starts",
-        ),
+        )
     };
     match &address.label {
         Some(label) => {

@@ -66,10 +66,10 @@ pub(crate) fn use_reply_right(
 ) -> Result<(), StoreError> {
     let approval = match right.clone() {
         ReplyRight::Awaited | ReplyRight::Free => {
-            return item
-                .reply_to
-                .iter()
-                .try_for_each(|answered| sent::add_unapproved_replies(tx, answered, 1));
+            if let Some(answered) = &item.reply_to {
+                sent::add_unapproved_replies(tx, answered, 1)?;
+            }
+            return Ok(());
         }
         ReplyRight::Quiet(approval) => {
             RequestApproval { quiet_replies: approval.quiet_replies - 1, ..approval }

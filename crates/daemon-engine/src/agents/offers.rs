@@ -95,9 +95,10 @@ pub(crate) fn triage_tasks(
     for task in open_tasks {
         let offer_task = OfferTask::new(task.id, task.peer_device);
         if task.state != TaskState::Submitted {
-            match policy.allows_device(&engine.realm, &task.peer_device) {
-                true => offer_tasks.started.push(offer_task),
-                false => end_task(engine, cx, task, TaskState::Canceled, DELISTED)?,
+            if policy.allows_device(&engine.realm, &task.peer_device) {
+                offer_tasks.started.push(offer_task)
+            } else {
+                end_task(engine, cx, task, TaskState::Canceled, DELISTED)?
             }
             continue;
         }

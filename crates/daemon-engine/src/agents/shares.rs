@@ -66,8 +66,12 @@ impl ShareRuns {
         out: &mut PendingEffects<DaemonEffect>,
     ) {
         self.stopping.clear();
-        self.abandoned.drain(..).for_each(|run| out.push(DaemonEffect::StopShareRun(run)));
-        self.running.values_mut().for_each(|run| run.is_committed = true);
+        for run in self.abandoned.drain(..) {
+            out.push(DaemonEffect::StopShareRun(run));
+        }
+        for run in self.running.values_mut() {
+            run.is_committed = true;
+        }
 
         if !self.results.is_empty()
             && let Ok(unanswered) = shares::unanswered(rows)

@@ -37,9 +37,12 @@ impl CollisionWarnings {
         edit: &Edit,
         now: Mono,
     ) -> bool {
-        self.0.get(&session).is_none_or(|warned| match edit.file.worktree == change.worktree {
-            true => warned.passes.get(change).is_none_or(|until| *until <= now),
-            false => !warned.elsewhere.contains(change),
+        self.0.get(&session).is_none_or(|warned| {
+            if edit.file.worktree == change.worktree {
+                warned.passes.get(change).is_none_or(|until| *until <= now)
+            } else {
+                !warned.elsewhere.contains(change)
+            }
         })
     }
 

@@ -189,10 +189,9 @@ pub(crate) fn register(
         // The key of an ended session reopens that same session.
         Some(ended) => {
             row.id = ended.id;
-            row.tree
-                .scope
-                .into_iter()
-                .try_for_each(|scope| sessions::set_scope(cx.tx, ended.id, scope))?;
+            if let Some(scope) = row.tree.scope {
+                sessions::set_scope(cx.tx, ended.id, scope)?;
+            }
             sessions::update(cx.tx, &row)?;
         }
         None => row.id = sessions::insert(cx.tx, &row)?,

@@ -146,7 +146,9 @@ impl StateMachine for DaemonEngine {
             DaemonInputOrigin::Other => None,
         };
         if let Some(call) = &call {
-            PARTS.iter().for_each(|part| (part.forget)(self, call));
+            for part in PARTS {
+                (part.forget)(self, call);
+            }
         }
         // The failed input's frames were never sent, so close the relay connection and let it
         // restart from the stored state.
@@ -157,7 +159,9 @@ impl StateMachine for DaemonEngine {
         }
         link::forget_link(self);
         self.health_cache.invalidate();
-        PARTS.iter().for_each(|part| (part.store_failed)(self));
+        for part in PARTS {
+            (part.store_failed)(self);
+        }
         debug_assert!(
             !call.as_ref().is_some_and(|call| self.calls.has_reply_handle(call)),
             "a part kept the reply of a failed call"

@@ -140,9 +140,9 @@ pub(super) fn attention(
             .extend(activity(engine, row.id).map(|activity| (row.name.clone(), activity)));
         response.panes.extend(engine.activities.pane(row.id).map(|pane| (row.name.clone(), pane)));
         let mut turns = engine.turns.latest(row.id, 2);
-        turns
-            .iter_mut()
-            .for_each(|turn| turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into());
+        for turn in &mut turns {
+            turn.text = peek::clip(turn.text.as_untrusted(), SHOWN_CHARS).into();
+        }
         if !turns.is_empty() {
             response.turns.insert(row.name, turns);
         }

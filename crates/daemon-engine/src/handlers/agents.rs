@@ -33,10 +33,8 @@ pub(super) fn list(
     params: latest::ListAgents,
 ) -> HandlerResult<Agents> {
     let mut response = Agents::default();
-    let rows = match params.omit_finished {
-        true => sessions::unfinished(cx.tx)?,
-        false => sessions::open(cx.tx)?,
-    };
+    let rows =
+        if params.omit_finished { sessions::unfinished(cx.tx)? } else { sessions::open(cx.tx)? };
     if params.omit_finished {
         let listed_count = rows.iter().filter(|row| !row.is_guest).count() as u64;
         response.omitted = Some(sessions::count_open(cx.tx, false)?.saturating_sub(listed_count));
@@ -131,7 +129,7 @@ pub(super) fn dismiss_outcomes(
     _: &IpcCallContext,
     params: DismissOutcomes,
 ) -> HandlerResult<Done> {
-    for id in params.ids.iter() {
+    for id in &params.ids {
         if inbox::by_id(cx.tx, id)?.is_some() && !exchanges::was_shown_to_person(cx.tx, id)? {
             inbox::apply(cx.tx, id, ItemEvent::ShownToPerson)?;
         } else if mail_copies::message(cx.tx, id)?.is_some_and(|sent| sent.stage.is_final()) {

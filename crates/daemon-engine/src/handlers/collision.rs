@@ -97,9 +97,10 @@ pub(super) fn confirm(
                     .warnings
                     .queue(owner.id, Collision { is_for_owner: true, ..collision.clone() });
             }
-            match collision.is_refused {
-                true => refusals.collisions.push(collision),
-                false => engine.warnings.queue(caller.id, collision),
+            if collision.is_refused {
+                refusals.collisions.push(collision)
+            } else {
+                engine.warnings.queue(caller.id, collision)
             }
         }
     }

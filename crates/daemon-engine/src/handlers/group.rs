@@ -30,7 +30,7 @@ pub(super) fn change(
     let ChangeGroup { action, group, agents, .. } = params;
     check_name(&group, "group")?;
     let mut members = Vec::new();
-    for name in agents.iter() {
+    for name in &agents {
         let unknown_agent_error =
             || Refusal::new(Code::NotFound, format!("there is no agent \"{name}\" on this device"));
         let id = sessions::by_name(cx.tx, name)?.ok_or_else(unknown_agent_error)?.id;

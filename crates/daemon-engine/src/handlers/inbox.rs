@@ -38,7 +38,9 @@ pub(super) fn list(
 
     // A model reads the previews that its shell prints. Its server only polls here, and acknowledges what it shows.
     if engine.ipc.is_agents_command(call.conn()) {
-        rows.iter().try_for_each(|row| record_fetch(engine, cx, &row.id))?;
+        for row in &rows {
+            record_fetch(engine, cx, &row.id)?;
+        }
     }
     Ok(HandlerResponse::Now(InboxPage {
         items: views::readable_items(engine, cx, &rows)?,
@@ -88,7 +90,7 @@ pub(super) fn ack(
 ) -> HandlerResult<Acked> {
     let session = call.session()?;
     let mut rows = Vec::new();
-    for id in params.ids.iter() {
+    for id in &params.ids {
         let row = load_session_item(cx.tx, session, id)?.ok_or_else(unknown_item_error)?;
         access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
         rows.push(row);

@@ -79,7 +79,7 @@ pub(super) fn ack(
     guard::on_news_shown(engine, cx, session.id, &params.ids)?;
     conversation_purposes::apply(cx.tx, session.id, PurposeEvent::NewsShown)?;
     let own_person = engine.own_device().map(|device| device.person.clone());
-    for id in params.ids.iter() {
+    for id in &params.ids {
         saved_conversations::record_shown_task_or_post(cx.tx, own_person.as_ref(), session, id)?;
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {

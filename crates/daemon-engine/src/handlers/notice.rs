@@ -75,7 +75,7 @@ pub(super) fn ack(
 ) -> HandlerResult<NoticesAcked> {
     let seen_at = cx.wall();
     let mut acked_count = 0;
-    for id in params.ids.iter() {
+    for id in &params.ids {
         if rows::ack(cx.tx, id.as_str(), seen_at)? {
             acked_count += 1;
         }

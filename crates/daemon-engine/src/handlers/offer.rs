@@ -37,7 +37,7 @@ pub(super) fn set(
         return Err(CallError::refused(Code::Forbidden, error_message));
     }
     let mut result = OfferSet::default();
-    for id in devices.iter() {
+    for id in &devices {
         let device = engine.realm.device(id).ok_or_else(|| not_found("unknown device"))?;
         let is_supported = engine.is_this_device(id) || approvers::is_supported(cx.tx, device)?;
         if !is_supported {

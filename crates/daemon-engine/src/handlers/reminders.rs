@@ -322,9 +322,10 @@ fn notify_turn_ended(
     words: LastWords,
 ) {
     let name = &session.name;
-    let title = match words.has_failed {
-        true => format!("The turn of {name} failed"),
-        false => format!("{name} has ended its turn"),
+    let title = if words.has_failed {
+        format!("The turn of {name} failed")
+    } else {
+        format!("{name} has ended its turn")
     };
     let text = engine.config.notify.preview.then(|| words.text.one_line(140).into());
     let id = format!("w_{name}");

@@ -68,7 +68,9 @@ pub(super) fn list(
             }
         }
     }
-    requests.iter_mut().try_for_each(|request| exposure::add_warning(cx.tx, request))?;
+    for request in &mut requests {
+        exposure::add_warning(cx.tx, request)?;
+    }
     for row in contacts::open(cx.tx, cx.wall())? {
         let device = row.device;
         match views::contact_request_view(&engine.realm, cx.tx, row)? {
@@ -203,12 +205,13 @@ fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResult<()> {
     })?;
     let (_, payload) = held::contents(view, &row)?.ok_or(StoreError::Corrupt)?;
 
-    match json::decode(&payload).is_ok_and(|payload| inbound::is_text_message(&payload)) {
-        true => Ok(()),
-        false => Err(CallError::refused(
+    if json::decode(&payload).is_ok_and(|payload| inbound::is_text_message(&payload)) {
+        Ok(())
+    } else {
+        Err(CallError::refused(
             Code::InvalidRequest,
             "a task or a message with attachments cannot get a fresh answer",
-        )),
+        ))
     }
 }
 

@@ -114,7 +114,10 @@ fn add(tx: &mut StoreTx<'_>, entries: Vec<(&SessionRow, &SessionRow)>) -> CallRe
         }
         new_entries.push((session.id, other.id));
     }
-    Ok(new_entries.into_iter().try_for_each(|(id, other)| allowed::add(tx, id, other))?)
+    for (id, other) in new_entries {
+        allowed::add(tx, id, other)?;
+    }
+    Ok(())
 }
 
 /// Removes allow-list entries, including the copies that their sessions may have passed on to

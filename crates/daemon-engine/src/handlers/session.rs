@@ -239,14 +239,13 @@ fn check_kind(
     let refuse = |words| Err(CallError::refused(Code::Forbidden, words));
     if kind == OFFER_CLIENT || known.is_some_and(SessionRow::is_offer) {
         let is_open_offer = known.is_some_and(|row| row.is_offer() && row.closed_at.is_none());
-        return match is_open_offer
+        return if is_open_offer
             && kind == OFFER_CLIENT
             && engine.ipc.is_service(conn, SupervisedService::Offers)
         {
-            true => Ok(()),
-            false => refuse(
-                "only the daemon's own server attaches to an offer, and only to one that exists",
-            ),
+            Ok(())
+        } else {
+            refuse("only the daemon's own server attaches to an offer, and only to one that exists")
         };
     }
     if kind == messaging_ipc::share::CLIENT_KIND {

@@ -112,9 +112,9 @@ pub(super) fn report(
     let exposed_browsers = if port_taken { browsers::load(cx.tx, cx.wall())? } else { Vec::new() };
     if !exposed_browsers.is_empty() {
         browsers::store(cx.tx, &[])?;
-        exposed_browsers
-            .iter()
-            .try_for_each(|browser| requester::cancel_browser_tasks(engine, cx, &browser.tasks))?;
+        for browser in &exposed_browsers {
+            requester::cancel_browser_tasks(engine, cx, &browser.tasks)?;
+        }
         withholding::withhold_typed(engine, cx, TypedIn::Browser, engine.home.machine.as_ref())?;
         let text = "Another program has the phone page's port, and may have collected its tokens. Every browser was unpaired.";
         raise_browser_alert(engine, cx, text.to_owned())?;
@@ -227,12 +227,10 @@ fn is_serving(engine: &DaemonEngine) -> bool {
 }
 
 fn require_server(ipc: &IpcConnections, call: &IpcCallContext) -> CallResult<()> {
-    match ipc.is_service(call.conn(), SupervisedService::Page) {
-        true => Ok(()),
-        false => Err(CallError::refused(
-            Code::Forbidden,
-            "only the daemon's own page server may call this",
-        )),
+    if ipc.is_service(call.conn(), SupervisedService::Page) {
+        Ok(())
+    } else {
+        Err(CallError::refused(Code::Forbidden, "only the daemon's own page server may call this"))
     }
 }
 

@@ -85,12 +85,22 @@ impl PrivateKeyScanner {
                     let (before, after) = bytes.split_at_mut(start);
                     let preceding_bytes = before.iter_mut().rev().take_while(is_encoded);
                     let word = preceding_bytes.chain(after.iter_mut().take_while(is_encoded));
-                    word.for_each(|byte| *byte = b'*');
+                    for byte in word {
+                        *byte = b'*';
+                    }
                 }
                 *text = String::from_utf8_lossy(&bytes).into_owned();
             }
-            Value::Array(items) => items.iter_mut().for_each(|item| self.mask(item)),
-            Value::Object(members) => members.values_mut().for_each(|value| self.mask(value)),
+            Value::Array(items) => {
+                for item in items.iter_mut() {
+                    self.mask(item);
+                }
+            }
+            Value::Object(members) => {
+                for value in members.values_mut() {
+                    self.mask(value);
+                }
+            }
             _ => {}
         }
     }

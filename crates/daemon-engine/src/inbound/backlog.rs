@@ -67,7 +67,10 @@ pub(crate) fn on_pong(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let quiet = engine.inbound.backlog.quiet.take().unwrap_or_default();
-    quiet.iter().try_for_each(|sender| end(engine, cx, sender))
+    for sender in &quiet {
+        end(engine, cx, sender)?;
+    }
+    Ok(())
 }
 
 /// Gives the agents what has waited.
@@ -81,6 +84,8 @@ pub(super) fn end(
     }
 
     engine.shares.is_due = true;
-    sessions::open(cx.tx)?.iter().for_each(|session| cx.mark_session_changed(session.id));
+    for session in &sessions::open(cx.tx)? {
+        cx.mark_session_changed(session.id);
+    }
     Ok(())
 }

@@ -47,9 +47,10 @@ pub(crate) fn run_due(
         }
         if !apply_backlog(engine, cx, EnvelopeSource::Backlog)? {
             finish(engine, cx)?;
-            return backlogs::devices(cx.tx)?
-                .iter()
-                .try_for_each(|sender| super::backlog::end(engine, cx, sender));
+            for sender in backlogs::devices(cx.tx)? {
+                super::backlog::end(engine, cx, &sender)?;
+            }
+            return Ok(());
         }
     }
     engine.link.send_catch_up_ping(cx);

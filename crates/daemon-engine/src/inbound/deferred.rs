@@ -88,7 +88,9 @@ impl DeferredEnvelopeQueues {
     /// Removes and returns all deliveries that waited for the roster, in order.
     pub(super) fn drain_roster_queue(&mut self) -> VecDeque<DeferredEnvelope> {
         let drained_envelopes = std::mem::take(&mut self.roster);
-        drained_envelopes.iter().for_each(|waiting| self.release_capacity(waiting));
+        for waiting in &drained_envelopes {
+            self.release_capacity(waiting);
+        }
         drained_envelopes
     }
 
@@ -167,7 +169,9 @@ impl DeferredEnvelopeQueues {
     /// Removes and returns those operations, in the order of writing.
     pub(super) fn drain_backlog(&mut self) -> Vec<(BacklogOp, DeferredEnvelope)> {
         let mut backlog = std::mem::take(&mut self.backlog);
-        backlog.iter().for_each(|(_, waiting)| self.release_capacity(waiting));
+        for (_, waiting) in &backlog {
+            self.release_capacity(waiting);
+        }
         backlog.sort_by_key(|(op, _)| op.at);
         backlog
     }

@@ -364,12 +364,11 @@ fn check_limits(
 
     let needs_loop_guard =
         !session.is_cli() && !engine.rules(cx).is_terminal(&sender.machine, incoming.from)?;
-    let mut is_loop = || match is_local {
-        true => {
+    let mut is_loop = || {
+        if is_local {
             let limit = engine.config.local.per_pair;
             engine.budgets.take_pair((incoming.from, incoming.to), limit, cx.mono()).is_err()
-        }
-        false => {
+        } else {
             engine.loop_guard.count(&sender.machine, incoming.from, incoming.to, cx.mono()).is_err()
         }
     };

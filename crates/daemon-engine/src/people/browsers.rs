@@ -121,9 +121,10 @@ pub(crate) fn store(
 ///
 /// Errors: `forbidden`.
 pub(crate) fn check_still_paired(cx: &TurnContext<'_, '_>, token_hash: &str) -> CallResult<()> {
-    match load(cx.tx, cx.wall())?.iter().any(|browser| browser.token_hash == token_hash) {
-        true => Ok(()),
-        false => Err(CallError::refused(Code::Forbidden, "this browser is no longer paired")),
+    if load(cx.tx, cx.wall())?.iter().any(|browser| browser.token_hash == token_hash) {
+        Ok(())
+    } else {
+        Err(CallError::refused(Code::Forbidden, "this browser is no longer paired"))
     }
 }
 

@@ -249,9 +249,10 @@ pub(crate) fn notify_after(
     seq: i64,
 ) -> Result<(), StoreError> {
     let rows = notices::unseen_after(cx.tx, seq, u32::MAX)?;
-    rows.into_iter()
-        .filter(|row| row.category != NoticeCategory::Alert)
-        .try_for_each(|row| notify_person(engine, cx, row))
+    for row in rows.into_iter().filter(|row| row.category != NoticeCategory::Alert) {
+        notify_person(engine, cx, row)?;
+    }
+    Ok(())
 }
 
 fn notify_person(

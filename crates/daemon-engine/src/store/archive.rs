@@ -78,9 +78,10 @@ pub(crate) fn list_cursors(
 ) -> Result<Vec<ArchiveCursor>, StoreError> {
     let cursor_time = from.map(|place| place.at.as_i64());
     let since = filter.since.as_i64();
-    let remaining = match newest_first {
-        true => since..=cursor_time.unwrap_or(i64::MAX),
-        false => since.max(cursor_time.unwrap_or(since))..=i64::MAX,
+    let remaining = if newest_first {
+        since..=cursor_time.unwrap_or(i64::MAX)
+    } else {
+        since.max(cursor_time.unwrap_or(since))..=i64::MAX
     };
 
     // The period grows until the page is full. Otherwise every page would scan the rest of a table that has few matches.

@@ -211,7 +211,9 @@ pub(crate) fn forget_old(
 ) -> Result<usize, StoreError> {
     let sql = "SELECT source, id, bytes FROM kept_mail WHERE at <= ?1 LIMIT ?2";
     let rows = tx.rows(sql, params![before.as_i64(), to_db_integer(limit as u64)], read)?;
-    rows.iter().try_for_each(|(table, id, _)| forget(tx, *table, id))?;
+    for (table, id, _) in &rows {
+        forget(tx, *table, id)?;
+    }
     Ok(rows.len())
 }
 

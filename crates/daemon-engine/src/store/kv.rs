@@ -185,6 +185,8 @@ pub(crate) fn get_number(view: &StoreReader<'_>, key: &str) -> Result<u64, Store
 
 /// Turns off what a snapshot would have turned off.
 pub(crate) fn turn_off_as_in_snapshot(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
-    SNAPSHOT_EDITS.iter().try_for_each(|sql| tx.execute(sql, ()).map(drop))?;
+    for sql in &SNAPSHOT_EDITS {
+        tx.execute(sql, ())?;
+    }
     delete(tx, SNAPSHOT)
 }

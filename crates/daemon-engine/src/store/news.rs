@@ -189,8 +189,8 @@ pub(crate) fn forget_sent(
 ) -> Result<(), StoreError> {
     let Some(session) = row.session else { return Ok(()) };
     super::exchanges::set_outcome_read(tx, &row.id)?;
-    [&row.id]
-        .into_iter()
-        .chain(&row.task_id)
-        .try_for_each(|id| delete_pending_for(tx, session, id).map(drop))
+    for id in [&row.id].into_iter().chain(&row.task_id) {
+        delete_pending_for(tx, session, id)?;
+    }
+    Ok(())
 }

@@ -68,7 +68,9 @@ fn one_window_for_each_existing_folder_lasts_thirty_days() {
     open_and_close(&mut engines, "shop", "/shop");
     open_and_close(&mut engines, "gone", "/gone");
     let without_folder = engines.session(0, "script", json!({}));
-    [first, without_folder].iter().for_each(|session| engines.leave(session));
+    for session in &[first, without_folder] {
+        engines.leave(session);
+    }
 
     assert_eq!(names_after_days(&mut engines, 2), ["gone", "shop"]);
     engines.input(0, DaemonInput::FolderMissing("/gone".to_owned()));
@@ -80,7 +82,9 @@ fn one_window_for_each_existing_folder_lasts_thirty_days() {
 fn only_the_fifty_most_recent_addresses_last() {
     let mut engines = DaemonEngineFixture::connected(&[("alice", "desk")]);
     engines.admin(0);
-    (10..61).for_each(|number| open_and_close(&mut engines, &format!("w{number}"), "/src"));
+    for number in 10..61 {
+        open_and_close(&mut engines, &format!("w{number}"), "/src");
+    }
     let names = names_after_days(&mut engines, 2);
     assert_eq!((names.len(), names[0].as_str()), (50, "w11"));
 }

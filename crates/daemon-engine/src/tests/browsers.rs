@@ -45,7 +45,9 @@ fn a_code_is_good_for_two_minutes_one_use_and_five_tries() {
     let mut engines = serving(DaemonEngineFixture::homeless());
     for (wrong_tries, wait_ms, pairs) in [(4, 119_000, true), (5, 0, false), (0, 120_000, false)] {
         let code = code(&mut engines);
-        (0..wrong_tries).for_each(|_| assert!(redeem(&mut engines, "wrong").is_err()));
+        for _ in 0..wrong_tries {
+            assert!(redeem(&mut engines, "wrong").is_err());
+        }
         engines.advance(wait_ms);
         let typed = code.to_lowercase().replace('-', " ").replace('0', "o").replace('1', "l");
         assert_eq!(redeem(&mut engines, &typed).is_ok(), pairs, "{wrong_tries} {wait_ms}");

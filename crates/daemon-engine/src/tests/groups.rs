@@ -108,7 +108,9 @@ fn a_broadcast_has_1_to_32_recipients_without_its_sender() {
     for to in ["group:crew", "group:unknown", "tree:children"] {
         assert_eq!(resolve(&mut engines, &worker, to).unwrap_err(), "no_recipients", "{to}");
     }
-    (1..32).for_each(|n| _ = engines.session(0, &format!("a{n}"), json!({})));
+    for n in 1..32 {
+        engines.session(0, &format!("a{n}"), json!({}));
+    }
     assert!(resolve(&mut engines, &lead, "group:all").is_ok());
     engines.session(0, "one-more", json!({}));
     assert_eq!(resolve(&mut engines, &lead, "group:all").unwrap_err(), "too_large");
@@ -211,7 +213,9 @@ fn twenty_turns_are_kept_without_mail_and_go_with_the_worker() {
     );
     post(&mut desk.engines, &desk.worker, "assistant", &format!("I heard: {mail}."));
     assert_eq!(desk.turns("w"), [PROMPT, "I heard: [relay message omitted]."]);
-    (0..25).for_each(|n| post(&mut desk.engines, &desk.worker, "assistant", &n.to_string()));
+    for n in 0..25 {
+        post(&mut desk.engines, &desk.worker, "assistant", &n.to_string());
+    }
     assert_eq!(desk.turns("w"), (5..25).map(|n| n.to_string()).collect::<Vec<_>>());
 
     let end = json!({"reason": "exited", "exit": 0, "stderr": ""});

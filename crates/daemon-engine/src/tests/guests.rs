@@ -24,8 +24,16 @@ fn classes(value: &Value, found: &mut Vec<Value>) {
         found.push(value["consent"].clone());
     }
     match value {
-        Value::Array(list) => list.iter().for_each(|inner| classes(inner, found)),
-        Value::Object(members) => members.values().for_each(|inner| classes(inner, found)),
+        Value::Array(list) => {
+            for inner in list {
+                classes(inner, found);
+            }
+        }
+        Value::Object(members) => {
+            for inner in members.values() {
+                classes(inner, found);
+            }
+        }
         _ => {}
     }
 }
@@ -73,10 +81,9 @@ fn on_every_path_a_guests_mail_is_guarded_and_the_relay_never_hears_its_name() {
             ] {
                 classes(&engines.ask(&readers[at], method, params).unwrap(), &mut found);
             }
-            engines.daemons[0]
-                .events_of("inbox")
-                .into_iter()
-                .for_each(|event| classes(event, &mut found));
+            for event in engines.daemons[0].events_of("inbox") {
+                classes(event, &mut found);
+            }
             assert!(
                 found.len() >= 3 && found.iter().all(|class| class == "guarded"),
                 "seed {seed}: {found:?}"

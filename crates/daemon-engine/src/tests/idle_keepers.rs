@@ -120,7 +120,11 @@ fn finished_worker_that_became_unresumable_stays_so_after_a_restart() {
                 end(&mut engines, "again", "exited", "");
             }
             "parent" => end(&mut engines, "p", "exited", ""),
-            _ => (0..16).for_each(|number| finished(&mut engines, &lead, &format!("n{number}-"))),
+            _ => {
+                for number in 0..16 {
+                    finished(&mut engines, &lead, &format!("n{number}-"));
+                }
+            }
         }
 
         assert_eq!(write(&mut engines, &me, "w").unwrap_err(), "unknown_session", "{cause}");

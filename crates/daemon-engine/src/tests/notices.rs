@@ -43,7 +43,9 @@ fn append(engines: &mut DaemonEngineFixture, op: &Op) {
 #[test]
 fn device_addition_or_removal_notifies_only_the_persons_other_devices() {
     let mut engines = DaemonEngineFixture::connected(&TEAM);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     let added = admit(&mut engines, "phone", 71);
     append(&mut engines, &Op::MemberRemove { machine: added.machine });
     let told = notices(&mut engines, 1);
@@ -68,7 +70,9 @@ fn device_addition_or_removal_notifies_only_the_persons_other_devices() {
 fn change_to_or_by_this_device_causes_no_notification() {
     let mut engines =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("alice", "pad"), ("bob", "desk")]);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     let machine = engines.machine(1);
     engines.call(0, CONN, "team.remove", json!({"machine": machine})).unwrap();
     engines.settle();
@@ -80,7 +84,9 @@ fn change_to_or_by_this_device_causes_no_notification() {
 #[test]
 fn the_teams_admin_can_remove_a_device_and_another_member_cannot() {
     let mut engines = DaemonEngineFixture::connected(&TEAM);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     let machine = engines.machine(1);
     append(&mut engines, &Op::MemberRole { machine, role: Role::Admin });
     admit(&mut engines, "phone", 71);
@@ -94,7 +100,9 @@ fn the_teams_admin_can_remove_a_device_and_another_member_cannot() {
 #[test]
 fn device_change_while_offline_notifies_once_after_reconnect() {
     let mut engines = DaemonEngineFixture::connected(&TEAM);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     engines.take_offline(1);
     admit(&mut engines, "phone", 71);
     assert_eq!(notices(&mut engines, 1).len(), 0);
@@ -110,7 +118,9 @@ fn device_change_while_offline_notifies_once_after_reconnect() {
 #[test]
 fn notification_of_an_old_event_is_retained_from_its_creation_time() {
     let mut engines = DaemonEngineFixture::connected(&TEAM);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     engines.take_offline(1);
     let happened = engines.now.wall;
     admit(&mut engines, "phone", 71);
@@ -170,7 +180,9 @@ fn new_device_is_notified_of_changes_after_its_admission() {
 #[test]
 fn role_change_notifies_the_persons_devices_except_its_author() {
     let mut engines = DaemonEngineFixture::connected(&TEAM);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     let machine = engines.machine(1);
     for role in [Role::Admin, Role::Member] {
         append(&mut engines, &Op::MemberRole { machine, role });

@@ -60,7 +60,9 @@ fn terminal(engines: &mut DaemonEngineFixture, at: usize) -> TestSessionHandle {
 fn devices(agents: bool) -> (DaemonEngineFixture, TestSessionHandle) {
     let names = [("alice", "server"), ("alice", "laptop"), ("alice", "tablet"), ("bob", "desk")];
     let mut engines = DaemonEngineFixture::connected(&names);
-    (0..names.len()).for_each(|at| engines.admin(at));
+    for at in 0..names.len() {
+        engines.admin(at);
+    }
     open(
         &mut engines,
         PERSON,
@@ -219,7 +221,9 @@ fn twenty_tasks_wait_in_order_and_thirty_workers_start_in_an_hour() {
         engines.advance(2_000);
         give(engines, &laptop)
     };
-    (0..21).for_each(|_| waiting.push_back(add(&mut engines)));
+    for _ in 0..21 {
+        waiting.push_back(add(&mut engines));
+    }
     let extra = add(&mut engines);
     assert_eq!(screen(&mut engines, &offer)["queued"], 20);
     assert!(status(&mut engines, &laptop, &extra).contains("20 tasks are waiting"));
@@ -369,9 +373,10 @@ fn an_offer_that_the_file_lacks_is_named_and_its_tasks_are_refused() {
         let laptop = terminal(&mut engines, LAPTOP);
         let queued = give(&mut engines, &laptop);
         engines.daemons[SERVER].offers = stored;
-        match is_restore {
-            true => engines.restore(SERVER),
-            false => engines.configure(SERVER, |_| ()),
+        if is_restore {
+            engines.restore(SERVER)
+        } else {
+            engines.configure(SERVER, |_| ())
         }
         engines.advance(60_000);
 

@@ -15,7 +15,9 @@ use crate::realm::RealmDevice;
 fn after(engines: &mut DaemonEngineFixture, op: &Op) {
     let entry = entry(engines, op, engines.now.wall);
     engines.append_and_settle(&entry);
-    (0..2).for_each(|at| check(engines, at));
+    for at in 0..2 {
+        check(engines, at);
+    }
 }
 
 /// Checks a daemon's devices against its roster, and its roster against the relay's.
@@ -44,7 +46,9 @@ fn check(engines: &DaemonEngineFixture, at: usize) {
 #[test]
 fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write() {
     let mut engines = DaemonEngineFixture::connected(&TWO);
-    (0..2).for_each(|at| check(&engines, at));
+    for at in 0..2 {
+        check(&engines, at);
+    }
 
     let keys = IdentityFile::generate(&mut SeededRandom::new(81));
     let machine = *keys.machine();
@@ -71,7 +75,9 @@ fn the_devices_are_those_of_the_roster_after_every_entry_and_every_failed_write(
     assert!(engines.engine(1).realm.device(&machine).is_some());
 
     engines.advance(60_000);
-    (0..2).for_each(|at| check(&engines, at));
+    for at in 0..2 {
+        check(&engines, at);
+    }
     let realm = &engines.engine(1).realm;
     assert!(realm.was_removed(&machine) && !realm.has_current_device(&person));
     assert_eq!(realm.label_of(&machine).unwrap().as_str(), "pc", "the last it had");

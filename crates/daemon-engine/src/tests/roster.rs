@@ -211,7 +211,9 @@ fn restored() -> (DaemonEngineFixture, TestSessionHandle, TestSessionHandle, Str
         engines.append_and_settle(&new);
     }
     engines.relay.up = false;
-    (0..3).for_each(|at| engines.cut(at));
+    for at in 0..3 {
+        engines.cut(at);
+    }
     engines.relay.roster = Roster::from_entries(&copy).unwrap();
     engines.relay.heard.clear();
     let id = engines.send(&alice, "bob/web", "after the fire");

@@ -462,7 +462,11 @@ fn fresh_settings_are_deleted_however_the_question_ends() {
     let endings: [fn(&mut ShareFixture); 4] = [
         |team| team.finish(Ok("8080")),
         |team| team.finish(Err("no credit")),
-        |team| (0..3).for_each(|_| team.restart()),
+        |team| {
+            for _ in 0..3 {
+                team.restart();
+            }
+        },
         |team| {
             team.grant_ada(json!({"chat": "blocked"}));
             team.engines.advance(61_000);

@@ -186,12 +186,12 @@ fn health_says_whether_anything_waits() {
 #[test]
 fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
     let mut engines = DaemonEngineFixture::two_with_admin_clients();
-    (0..2).for_each(|at| {
+    for at in 0..2 {
         engines.configure(at, |config| {
             config.retention.keeps_read = false;
             config.retention.keeps_sent = false;
-        })
-    });
+        });
+    }
     let (alice, bob) = engines.api_and_web();
     let read = engines.send(&alice, "bob/web", "read");
     engines.send(&alice, "bob/web", "unread");

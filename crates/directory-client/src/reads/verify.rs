@@ -136,9 +136,10 @@ impl DirectoryClient {
         }
 
         // The view is stored either way, so that a removal applies.
-        match self.lacks_companion(person) {
-            true => self.fail_and_reschedule(step, person, crate::MISSING_COMPANION),
-            false => self.answer_read(step, person),
+        if self.lacks_companion(person) {
+            self.fail_and_reschedule(step, person, crate::MISSING_COMPANION)
+        } else {
+            self.answer_read(step, person)
         }
     }
 
@@ -241,7 +242,9 @@ mod tests {
         assert_eq!((client.persons.len(), out.len()), (PERSONS, 11));
         assert!(client.persons.contains_key(&friend));
         // Senders and recipients are never evicted, not even to make room for each other.
-        client.persons.values_mut().for_each(|known| known.dealt = Ms(5));
+        for known in client.persons.values_mut() {
+            known.dealt = Ms(5);
+        }
         client.persons.insert(realm.person("carol"), known(Ms(6)));
         client.evict_persons(&mut ClientStepContext {
             now,

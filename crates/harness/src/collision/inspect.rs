@@ -62,10 +62,11 @@ impl EditCollisionInspector {
     pub fn retain_uncommitted(&mut self, edits: &mut Vec<Edit>) {
         let mut ended_edit_ids = BTreeSet::new();
         for (worktree, there) in group_by_worktree(edits.iter()) {
-            match worktree.is_dir() {
-                true => ended_edit_ids
-                    .extend(self.partition_edits(worktree, &there).unwrap_or_default().ended),
-                false => ended_edit_ids.extend(there.iter().map(|edit| edit.id)),
+            if worktree.is_dir() {
+                ended_edit_ids
+                    .extend(self.partition_edits(worktree, &there).unwrap_or_default().ended)
+            } else {
+                ended_edit_ids.extend(there.iter().map(|edit| edit.id))
             }
         }
         edits.retain(|edit| !ended_edit_ids.contains(&edit.id));

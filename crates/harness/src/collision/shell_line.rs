@@ -52,9 +52,11 @@ impl ShellLexer<'_> {
                     }
                     match end {
                         None => return (self.depth == 0).then_some(parts),
-                        Some('\n') => heredoc_delimiters
-                            .drain(..)
-                            .for_each(|delimiter: String| self.skip_heredoc(&delimiter)),
+                        Some('\n') => {
+                            for delimiter in heredoc_delimiters.drain(..) {
+                                self.skip_heredoc(&delimiter);
+                            }
+                        }
                         Some('(') => {
                             subshell_depth += 1;
                             parts.push(ShellLinePart::Open);

@@ -16,9 +16,10 @@ pub(crate) fn refusal(collisions: &[Collision], now: Ms, rng: &mut impl Random) 
         collisions.iter().map(|collision| describe_collision(collision, now, rng)).collect();
     let has_git =
         collisions.iter().any(|collision| matches!(collision.change.action, Action::Git { .. }));
-    let advice = match has_git {
-        true => "Name only your own files in the command, or ask that agent first.",
-        false => "Read the file again and keep those changes, or ask that agent first.",
+    let advice = if has_git {
+        "Name only your own files in the command, or ask that agent first."
+    } else {
+        "Read the file again and keep those changes, or ask that agent first."
     };
     format!(
         "{}\nNothing was run. {advice} This is refused only once: if you repeat the call, it goes through.",

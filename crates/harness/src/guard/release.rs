@@ -198,7 +198,9 @@ impl GuardedTextFilter {
             .mail_needing_guard(daemon, rows.iter().filter_map(|row| id_of(row)).collect())
             .await?;
         rows.retain(|row| guarded_mail.iter().any(|mail| Some(mail.id) == id_of(row)));
-        rows.into_iter().for_each(redact_sender_text);
+        for row in rows {
+            redact_sender_text(row);
+        }
         Ok(())
     }
 

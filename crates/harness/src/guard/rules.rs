@@ -220,7 +220,9 @@ fn check_read_paths(
         resolve_inside_worktree(folder.join(name)).ok_or(GuardRefusalReason::NeedsApproval)
     };
     resolve(".")?;
-    reads.places.iter().try_for_each(|name| resolve(name).map(drop))?;
+    for name in &reads.places {
+        resolve(name)?;
+    }
 
     let is_root = |name: &String| resolve(name).is_ok_and(|real| real == worktree);
     let exists = |name: &String| resolve_inside_worktree(worktree.join(name)).is_some();

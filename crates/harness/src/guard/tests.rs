@@ -151,7 +151,9 @@ fn commands_that_write_run_or_read_anything_else_need_approval() {
         cat a 2>&1x
         cat "a$"$HOME"#;
 
-    lines.lines().for_each(|line| repository.assert_needs_person(&repository.root, line.trim()));
+    for line in lines.lines() {
+        repository.assert_needs_person(&repository.root, line.trim());
+    }
 }
 
 #[test]

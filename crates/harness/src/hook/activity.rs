@@ -196,18 +196,14 @@ impl HookHandler<'_> {
         let host = session_file.host()?;
         // A shared server inherits the environment of whichever window started it, so read the
         // environment of this agent's window instead.
-        let variables = match self.harness.row().hooks.shares_server && !host.reads_terminal() {
-            false => host.variables(),
-            true => {
-                match ancestry::window_processes(
-                    self.harness.row().command,
-                    self.event.cwd.as_ref()?,
-                )[..]
-                {
-                    [window] => window.variables(),
-                    _ => return None,
-                }
+        let variables = if self.harness.row().hooks.shares_server && !host.reads_terminal() {
+            match ancestry::window_processes(self.harness.row().command, self.event.cwd.as_ref()?)[..]
+            {
+                [window] => window.variables(),
+                _ => return None,
             }
+        } else {
+            host.variables()
         };
         let find_variable = |name: &str| {
             variables.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())

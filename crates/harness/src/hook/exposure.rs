@@ -120,9 +120,9 @@ impl HookHandler<'_> {
                 self.check_calls(files, conversation, &guard, batch)
             }
             Ok(None) => {
-                batch
-                    .iter()
-                    .for_each(|call| _ = files.take_mark(conversation, &judged_mark(&call.id)));
+                for call in batch {
+                    files.take_mark(conversation, &judged_mark(&call.id));
+                }
                 Ok(false)
             }
             // A damaged guard denies every call that it sees.
@@ -161,9 +161,9 @@ impl HookHandler<'_> {
             files.record_exposure(conversation, &exposure)?;
         }
         // The marks come last, so that the search of the transcript finds the calls of a hook that was killed.
-        unjudged
-            .iter()
-            .try_for_each(|call| files.set_mark(conversation, &judged_mark(&call.id)))?;
+        for call in &unjudged {
+            files.set_mark(conversation, &judged_mark(&call.id))?;
+        }
         Ok(is_exposed)
     }
 

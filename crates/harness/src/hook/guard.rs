@@ -235,9 +235,10 @@ impl HookHandler<'_> {
 
     /// Returns the process that runs this hook. A worker's session file names only its keeper.
     fn harness_process(session_file: &LoadedSessionFile) -> Option<ProcessIdentity> {
-        match session_file.record.is_worker {
-            true => ProcessAncestry::current()?.parent_program(),
-            false => session_file.host(),
+        if session_file.record.is_worker {
+            ProcessAncestry::current()?.parent_program()
+        } else {
+            session_file.host()
         }
     }
 

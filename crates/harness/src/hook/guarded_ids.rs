@@ -83,7 +83,10 @@ impl HookHandler<'_> {
             }
             _ => [self.persistent_turn_id(), None],
         };
-        ids.into_iter().flatten().try_for_each(|id| guard_files.record_id(conversation, id, &guard))
+        for id in ids.into_iter().flatten() {
+            guard_files.record_id(conversation, id, &guard)?;
+        }
+        Ok(())
     }
 
     /// Records the commands that have just gone to the background, if the guarded turn has asked to run any.

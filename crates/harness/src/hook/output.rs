@@ -73,11 +73,12 @@ impl HookHandler<'_> {
         if self.event.takes_json {
             // A start-up file may print only now and then, and a guard must hold then too.
             let uses_login_shell = self.harness.row().hooks.uses_login_shell;
-            let needs_status = || match self.is_before_tool() {
-                true => {
+            let needs_status = || {
+                if self.is_before_tool() {
                     (uses_login_shell || self.harness.runs_persons_script()) && self.is_guarded()
+                } else {
+                    uses_login_shell && self.event.kind.is_line_prompt()
                 }
-                false => uses_login_shell && self.event.kind.is_line_prompt(),
             };
             output.refusal.take_if(|_| !needs_status());
         } else if output.refusal.is_none() {

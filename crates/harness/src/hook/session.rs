@@ -74,17 +74,14 @@ impl<'a> HookDaemonSession<'a> {
         (is_guarded || long::needs_body(entry)).then_some(())?;
         let get = GetItem { key: self.key(), id: entry.id(), message: true };
         let message = self.daemon.call::<InboxGet>(&get).ok()?.message?;
-        Some(match is_guarded {
-            true => FullInboxMessage {
+        Some(if is_guarded {
+            FullInboxMessage {
                 text: String::new(),
                 typed_in: None,
                 approved: Some(message.approved()?),
-            },
-            false => FullInboxMessage {
-                text: message.text(),
-                typed_in: message.typed_in(),
-                approved: None,
-            },
+            }
+        } else {
+            FullInboxMessage { text: message.text(), typed_in: message.typed_in(), approved: None }
         })
     }
 

@@ -150,9 +150,10 @@ impl HookHandler<'_> {
             if may_hold {
                 return self.handle_stop(&mut session, hook_state, page, wait, print, rng);
             }
-            let news_mark = match step.shows {
-                true => self.print_news(&mut session, hook_state, page, print, rng)?,
-                false => page.released.mark,
+            let news_mark = if step.shows {
+                self.print_news(&mut session, hook_state, page, print, rng)?
+            } else {
+                page.released.mark
             };
             if matches!(event.kind, HookEventKind::Prompt(_)) {
                 self.report_new_turn(&mut session, hook_state);

@@ -150,9 +150,10 @@ impl<'a> LongNewsEntry<'a> {
                     FenceKind::Status,
                     rng,
                 );
-                let next_step_hint = match task.status.state.is_terminal() {
-                    true => "messaging_read shows all.",
-                    false => "messaging_send (replyTo) continues it.",
+                let next_step_hint = if task.status.state.is_terminal() {
+                    "messaging_read shows all."
+                } else {
+                    "messaging_send (replyTo) continues it."
                 };
                 (
                     format!("{}: {fenced_status} {next_step_hint}", task_heading(task)),

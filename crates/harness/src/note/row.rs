@@ -220,10 +220,12 @@ fn chat_message_row(
         format!("- chat message in {room} from {sender} ({}), id {}", class.as_str(), line.id);
     let read_hint = format!("messaging_read with \"{room}\" shows it.");
     let preview = utf16_cut(line.text.as_untrusted(), PREVIEW_UNITS);
-    let truncation_suffix = match preview.len() < line.text.as_untrusted().len() {
-        true => format!(" Truncated: {read_hint}"),
-        false if !line.files.is_empty() => format!(" It has files: {read_hint}"),
-        false => String::new(),
+    let truncation_suffix = if preview.len() < line.text.as_untrusted().len() {
+        format!(" Truncated: {read_hint}")
+    } else if !line.files.is_empty() {
+        format!(" It has files: {read_hint}")
+    } else {
+        String::new()
     };
     let row_with_preview = format!(
         "{heading}: {}{truncation_suffix}",

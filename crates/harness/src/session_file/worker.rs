@@ -46,7 +46,9 @@ impl WorkerSessionFile {
             file_name_prefix(place).map(|scope| path_of(&folder, &scope, record.server, 1)),
         );
         let session_file = Self(paths);
-        session_file.0.iter().try_for_each(|path| record.write(path).with_path("write", path))?;
+        for path in &session_file.0 {
+            record.write(path).with_path("write", path)?;
+        }
         Ok(session_file)
     }
 
@@ -76,7 +78,9 @@ impl WorkerSessionFile {
 
 impl Drop for WorkerSessionFile {
     fn drop(&mut self) {
-        self.0.iter().for_each(|path| remove(path));
+        for path in &self.0 {
+            remove(path);
+        }
     }
 }
 
@@ -177,11 +181,10 @@ pub(super) fn find_hook_worker_in(
     family: &ProcessAncestry,
 ) -> Option<LoadedSessionFile> {
     let session_files = of_nearest_host(folder, place, family.parent_program());
-    let worker = match session_files.is_empty() {
-        true => nearest_unjoined_worker(folder, place, family)?,
-        false => {
-            session_files.into_iter().find(|session_file| session_file.record.is_worker)?.record
-        }
+    let worker = if session_files.is_empty() {
+        nearest_unjoined_worker(folder, place, family)?
+    } else {
+        session_files.into_iter().find(|session_file| session_file.record.is_worker)?.record
     };
     // Check the key too, because a later worker may have the same name.
     load_by_name(folder, &worker.name).filter(|session_file| session_file.record.key == worker.key)

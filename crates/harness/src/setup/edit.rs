@@ -315,13 +315,13 @@ impl JsonFormattingStyle {
         // An array without objects goes on one line, as people write it.
         let is_inline_array =
             value.as_array().is_some_and(|all| all.iter().all(|item| !item.is_object()));
-        match rows.is_empty() {
-            true => format!("{open}{close}"),
-            false if is_inline_array => format!("{open}{}{close}", rows.join(", ")),
-            false => {
-                let rows = rows.join(&format!(",{newline}{inner_indent}"));
-                format!("{open}{newline}{inner_indent}{rows}{newline}{indent}{close}")
-            }
+        if rows.is_empty() {
+            format!("{open}{close}")
+        } else if is_inline_array {
+            format!("{open}{}{close}", rows.join(", "))
+        } else {
+            let rows = rows.join(&format!(",{newline}{inner_indent}"));
+            format!("{open}{newline}{inner_indent}{rows}{newline}{indent}{close}")
         }
     }
 

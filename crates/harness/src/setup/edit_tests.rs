@@ -116,11 +116,13 @@ fn document() -> impl Strategy<Value = String> {
             |(object, items, end, trailing)| {
                 let keys = ["a", "mcpServers", "messaging", "hooks"];
                 let some = !items.is_empty();
-                let items =
-                    items.into_iter().zip(keys).map(|((before, value, after), key)| match object {
-                        true => format!("{before}\"{key}\"{after}:{value}{after}"),
-                        false => format!("{before}{value}{after}"),
-                    });
+                let items = items.into_iter().zip(keys).map(|((before, value, after), key)| {
+                    if object {
+                        format!("{before}\"{key}\"{after}:{value}{after}")
+                    } else {
+                        format!("{before}{value}{after}")
+                    }
+                });
                 let mut inside = items.collect::<Vec<_>>().join(",");
                 if some && trailing {
                     inside.push(',');

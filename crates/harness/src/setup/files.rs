@@ -179,10 +179,7 @@ impl SettingsBackup {
     /// Returns the file's original state, if `now` is still the text that setup wrote.
     pub(crate) fn original_state(&self, now: &str) -> Option<OriginalSettingsFile> {
         let undo = SetupUndoRecord::read(&self.folder).filter(|undo| undo.sha256 == sha256(now))?;
-        let text = match undo.existed {
-            true => Some(read(&self.folder.join("undo")).ok()??),
-            false => None,
-        };
+        let text = if undo.existed { Some(read(&self.folder.join("undo")).ok()??) } else { None };
         Some(OriginalSettingsFile { text, made: undo.made })
     }
 

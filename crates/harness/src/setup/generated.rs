@@ -37,9 +37,12 @@ pub(super) fn is_ours(kind: GeneratedSetupFile, text: &str) -> bool {
 
 /// Returns a plugin's source with its options line replaced.
 pub(super) fn render_plugin(source: &str, options: &Value) -> String {
-    let line = |line: &str| match line.starts_with(OPTIONS) {
-        true => format!("{OPTIONS}{options}\n"),
-        false => format!("{line}\n"),
+    let line = |line: &str| {
+        if line.starts_with(OPTIONS) {
+            format!("{OPTIONS}{options}\n")
+        } else {
+            format!("{line}\n")
+        }
     };
     source.lines().map(line).collect()
 }

@@ -177,10 +177,7 @@ pub(super) fn remove_codex_deny_rule(doc: &mut DocumentMut) {
     if profiles.is_empty() {
         doc.remove("permissions");
     }
-    match mark == ADDED {
-        true => drop(doc.remove(DEFAULT)),
-        false => doc[DEFAULT] = toml_edit::value(base),
-    }
+    if mark == ADDED { drop(doc.remove(DEFAULT)) } else { doc[DEFAULT] = toml_edit::value(base) }
 }
 
 fn remove_marked(profile: &mut dyn TableLike) {

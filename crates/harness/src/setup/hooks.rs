@@ -87,9 +87,10 @@ fn set_as(
         for found in stale_hooks.iter().rev() {
             let group_index = found.group.to_string();
             let group_hooks_path = ["hooks", event.name, &group_index, "hooks"];
-            text = match found.alone {
-                true => edit::remove_item(&text, &event_path, found.group)?,
-                false => edit::remove_item(&text, &group_hooks_path, found.hook)?,
+            text = if found.alone {
+                edit::remove_item(&text, &event_path, found.group)?
+            } else {
+                edit::remove_item(&text, &group_hooks_path, found.hook)?
             };
         }
 
@@ -159,11 +160,13 @@ fn build_entries(
     }
 
     let wait_args = if event.kind == HookEventTag::Stop { WAIT_WORKERS } else { &[] };
-    let mut hook =
-        want.hook_command(wait_args, event.judges_calls()).map(|command| match grouped {
-            true => json!({"type": "command", "command": command, "timeout": event.timeout}),
-            false => json!({"command": command, "timeout": event.timeout}),
-        });
+    let mut hook = want.hook_command(wait_args, event.judges_calls()).map(|command| {
+        if grouped {
+            json!({"type": "command", "command": command, "timeout": event.timeout})
+        } else {
+            json!({"command": command, "timeout": event.timeout})
+        }
+    });
     if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
         hook["name"] = label.into();
     }

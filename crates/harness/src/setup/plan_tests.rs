@@ -574,9 +574,10 @@ fn removal_restores_every_harness_file_exactly_for_any_line_ending() {
         for [first, last] in [["\r\n", "\n"], ["\n", "\r\n"], ["\n", ""], ["\r\n", ""]] {
             let machine = SetupPlanFixture::new();
             for path in machine.targets(harness) {
-                let text = match path.extension().is_some_and(|extension| extension == "toml") {
-                    true => format!("a = 1{first}b = 2{last}"),
-                    false => format!("{{{first}  \"a\": 1\n}}{last}"),
+                let text = if path.extension().is_some_and(|extension| extension == "toml") {
+                    format!("a = 1{first}b = 2{last}")
+                } else {
+                    format!("{{{first}  \"a\": 1\n}}{last}")
                 };
                 machine.write(&path, &text);
             }

@@ -195,7 +195,9 @@ pub(super) fn remove_hooks(text: &str, keys: &[String], added: &AddedSettingName
 
     if let Some(hooks) = doc.get_mut("hooks").and_then(Item::as_table_like_mut) {
         if let Some(state) = hooks.get_mut("state").and_then(Item::as_table_like_mut) {
-            keys.iter().for_each(|key| drop(state.remove(key)));
+            for key in keys {
+                drop(state.remove(key));
+            }
             if state.is_empty() {
                 hooks.remove("state");
             }

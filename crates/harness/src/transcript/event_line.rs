@@ -26,9 +26,10 @@ pub(super) fn read(pipe: &mut impl BufRead) -> Option<Vec<u8>> {
             return (!line.is_empty()).then_some(line);
         }
 
-        line = match line.starts_with(b"{") {
-            true => with_short_strings(&line, KEPT_BYTES),
-            false => [CUT_MARK, &line[EVENT_BYTES - KEPT_BYTES..]].concat(),
+        line = if line.starts_with(b"{") {
+            with_short_strings(&line, KEPT_BYTES)
+        } else {
+            [CUT_MARK, &line[EVENT_BYTES - KEPT_BYTES..]].concat()
         };
         if line.len() > EVENT_BYTES / 2 {
             return pipe.skip_until(b'\n').ok().map(|_| Vec::new());

@@ -138,9 +138,9 @@ mod tests {
                 let file = tempfile::NamedTempFile::new().unwrap();
                 let mut log =
                     WorkerLogWriter { file: file.reopen().ok(), ..WorkerLogWriter::default() };
-                text.as_bytes()
-                    .chunks(size)
-                    .for_each(|chunk| log.push(WorkerOutputStream::Output, chunk));
+                for chunk in text.as_bytes().chunks(size) {
+                    log.push(WorkerOutputStream::Output, chunk);
+                }
                 log.flush();
                 assert_eq!(fs::read_to_string(&file).unwrap(), output::clean(&text));
             }

@@ -60,7 +60,9 @@ mod tests {
         let mut tail = StreamTailBuffer::default();
         tail.push(b"short\n");
         assert_eq!(tail.cleaned_tail(6), ("short\n".to_owned(), false));
-        (0..100).for_each(|_| tail.push(&[b'y'; 65_536]));
+        for _ in 0..100 {
+            tail.push(&[b'y'; 65_536]);
+        }
         tail.push(b"\xffend");
         assert_eq!(tail.cleaned_tail(8), ("yy\u{fffd}end".to_owned(), true));
         assert!(tail.bytes.capacity() < 3 * RAW_BYTES);

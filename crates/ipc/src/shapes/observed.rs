@@ -75,7 +75,9 @@ impl Sample {
 impl<T: AsRef<str>> FromIterator<T> for Sample {
     fn from_iter<I: IntoIterator<Item = T>>(items: I) -> Self {
         let mut sample = Self::default();
-        items.into_iter().for_each(|item| sample.push(item.as_ref()));
+        for item in items {
+            sample.push(item.as_ref());
+        }
         sample
     }
 }

@@ -253,7 +253,9 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     fixture.relay.kill().unwrap();
     fs::rename(fixture.path().join("spooled"), &spooled).unwrap();
     let folder = &at_relay(&fixture)[0];
-    ["2", "3"].iter().for_each(|segment| fs::remove_file(folder.join(segment)).unwrap());
+    for segment in &["2", "3"] {
+        fs::remove_file(folder.join(segment)).unwrap();
+    }
     fixture.relay.restart().unwrap();
     let into = fixture.path().join("into");
     let save = command(bob.home(), &["read", &id, "--save", into.to_str().unwrap()]);

@@ -53,7 +53,9 @@ fn test_folder_vanishes_while_a_process_writes_in_any_part() {
         let parts: Vec<_> = (0..8).map(|part| root.join(part.to_string())).collect();
         for part in &parts {
             fs::create_dir(part).unwrap();
-            (0..50).for_each(|file| fs::write(part.join(format!("old-{file}")), "").unwrap());
+            for file in 0..50 {
+                fs::write(part.join(format!("old-{file}")), "").unwrap();
+            }
         }
 
         let is_dropped = AtomicBool::new(false);

@@ -83,11 +83,15 @@ fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
     alice.connected();
     let (path, bytes) = sample(fixture.path(), "a.bin", 16);
     let ids = [(); 2].map(|()| send(&alice, "bob", &path));
-    ids.iter().for_each(|id| wait_until_kept(&alice, id));
+    for id in &ids {
+        wait_until_kept(&alice, id);
+    }
 
     // The relay loses both messages and one file. The other upload is six days old.
     fixture.relay.kill().unwrap();
-    backup.iter().for_each(|(name, bytes)| fs::write(fixture.path().join(name), bytes).unwrap());
+    for (name, bytes) in &backup {
+        fs::write(fixture.path().join(name), bytes).unwrap();
+    }
     let at_relay = fixture.path().join("relay.db-files");
     let at_home = alice.home().join("chat-files");
     let old_segment = at_relay.join(&names(&at_relay)[1]).join("0");

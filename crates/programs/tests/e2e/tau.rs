@@ -461,7 +461,9 @@ fn a_hundred_kills_of_hubs_and_spines_lose_nothing_and_double_nothing() {
         for _ in 0..2 {
             // Each command takes a few milliseconds, which varies how far the envelope gets before
             // the kill.
-            (0..below(&mut rng, 4)).for_each(|_| drop(bob.tau(&["status"])));
+            for _ in 0..below(&mut rng, 4) {
+                drop(bob.tau(&["status"]));
+            }
             let (tau, hub) = if below(&mut rng, 3) == 0 {
                 (&mut ada, &mut hubs[0])
             } else {

@@ -82,7 +82,9 @@ fn a_purge_deletes_our_files_and_names_the_others() {
         let user = user();
         let home: PathBuf = user.path(below).components().collect();
         let theirs = THEIRS.map(|name| Path::new(below).join(name).display().to_string());
-        theirs.iter().for_each(|name| user.write(name, r#"{"mine": true}"#));
+        for name in &theirs {
+            user.write(name, r#"{"mine": true}"#);
+        }
         fs::write(home.join("config.json"), r#"{"theme": "dark"}"#).unwrap();
         fs::create_dir(home.join("joined")).unwrap();
         symlink(home.join("project"), home.join("archive/1")).unwrap();

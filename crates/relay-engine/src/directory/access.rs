@@ -141,7 +141,9 @@ impl RelayEngine {
     pub(crate) fn warn_all(&mut self, now: Ms, out: &mut PendingEffects<RelayEffect>) {
         let directory = self.realms.directory.as_deref();
         if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {
-            self.conns.ids().into_iter().for_each(|conn| self.warn_of_expiry(conn, now, out));
+            for conn in self.conns.ids() {
+                self.warn_of_expiry(conn, now, out);
+            }
         }
     }
 

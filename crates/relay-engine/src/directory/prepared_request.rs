@@ -133,7 +133,9 @@ impl DirRequestBody {
         match self {
             Self::Bind(Ok(entry)) | Self::Append(Ok(entry)) => add_entry_key(entry),
             Self::Erase { entries, token } => {
-                entries.iter().flatten().for_each(add_entry_key);
+                for entry in entries.iter().flatten() {
+                    add_entry_key(entry);
+                }
                 add_token_key(token);
             }
             _ => {}

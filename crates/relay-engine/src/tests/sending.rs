@@ -439,7 +439,9 @@ fn the_first_broken_rule_of_a_presence_gives_the_code() {
 
     let mut check = |code: &str, breaks: &[&Break]| {
         let mut env = s.rig.presence(&s.team, &alice, 1);
-        breaks.iter().for_each(|break_it| break_it(&mut env));
+        for break_it in breaks {
+            break_it(&mut env);
+        }
         let forged = env["sig"] == "A".repeat(86);
         sign(&mut env, alice.key());
         if forged {

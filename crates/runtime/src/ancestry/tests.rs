@@ -171,7 +171,9 @@ fn a_macos_agent_is_found_behind_its_launchers() {
 #[test]
 fn launchd_is_not_a_host_even_of_a_process_in_its_session() {
     let mut chain = MockProcessChain::of(&["launchd", "sh", "me"]);
-    chain.entries.iter_mut().for_each(|entry| entry.session = 1);
+    for entry in &mut chain.entries {
+        entry.session = 1;
+    }
     let family = chain.family();
     assert_eq!((family.parent_program(), family.agents_host_in(&chain)), (None, None));
 }

@@ -325,9 +325,9 @@ mod tests {
             id: "own".into(),
             ..ScpParticipant::new("api".parse().unwrap(), "codex").unwrap()
         };
-        caps.iter()
-            .filter_map(|(by, preset)| ScpScopeCap::of(by, *preset))
-            .for_each(|cap| row.set_cap(cap));
+        for cap in caps.iter().filter_map(|(by, preset)| ScpScopeCap::of(by, *preset)) {
+            row.set_cap(cap);
+        }
         row
     }
 

@@ -241,8 +241,12 @@ async fn add_entries(
     if widened.narrowest_cap() == row.narrowest_cap() {
         broker.save(&widened)?;
     } else {
-        edit_caps(broker, id, |row| widened.caps.into_iter().for_each(|cap| row.set_cap(cap)))
-            .await?;
+        edit_caps(broker, id, |row| {
+            for cap in widened.caps {
+                row.set_cap(cap);
+            }
+        })
+        .await?;
     }
 
     if row.caps.iter().any(ScpScopeCap::is_inherited) {

@@ -114,7 +114,9 @@ impl ScpMessageDraft {
             ttl_s.is_none_or(|ttl| (1..=MONTH_S).contains(&ttl)),
             "ttl_s is from 1 second to 30 days",
         )?;
-        attachments.iter().chain([&body]).try_for_each(|text| refuse_secret(text))?;
+        for text in attachments.iter().chain([&body]) {
+            refuse_secret(text)?;
+        }
 
         let to = match params.to {
             Some(ScpRecipientsParam::One(to)) => vec![to],

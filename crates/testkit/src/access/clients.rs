@@ -140,7 +140,9 @@ impl AccessSim {
 
         let endpoints: Vec<_> =
             self.clients.keys().copied().filter(|endpoint| endpoint.device() == DESK).collect();
-        endpoints.into_iter().for_each(|endpoint| self.connect(endpoint));
+        for endpoint in endpoints {
+            self.connect(endpoint);
+        }
         self.advance(ANNOUNCE);
     }
 

@@ -101,7 +101,9 @@ impl ExchangeSim {
                 };
                 // The model may also ignore the requests, and then its reminder.
                 if choice > 3 {
-                    requests.values().for_each(|request| self.answer(request));
+                    for request in requests.values() {
+                        self.answer(request);
+                    }
                 }
                 for _ in 0..2 {
                     self.call_as_agent(device, "news.endTurn", json!({}));

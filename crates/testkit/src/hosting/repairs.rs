@@ -92,7 +92,9 @@ impl HostingSim {
         self.team.world.note(|| format!("repair: {repair:?} for {}", NAMES[person]));
         match repair {
             TeamRepair::StopDuplicate => {
-                self.duplicate.take().into_iter().for_each(|old| self.team.switch_off(old));
+                if let Some(old) = self.duplicate.take() {
+                    self.team.switch_off(old);
+                }
                 self.team.switch_off(device);
                 self.team.switch_on(device);
             }

@@ -204,7 +204,9 @@ impl LifecycleSim {
 
         self.close();
         self.sleep(7 * DAY + HOUR);
-        senders.iter().for_each(|device| self.wake(*device));
+        for device in &senders {
+            self.wake(*device);
+        }
         self.advance(30 * MINUTE);
         self.record_arrivals();
 

@@ -12,9 +12,13 @@ pub(super) fn order_gives_no_rights(seed: u64, revocation: &Revocation) -> Optio
     let mut violation = None;
     let [sent_first, lost_first] = [[message, loss], [loss, message]].map(|order| {
         let mut story = Story::new(seed);
-        before.iter().for_each(|step| story.take_step(*step));
+        for step in before {
+            story.take_step(*step);
+        }
         let number = story.sent.len();
-        order.into_iter().for_each(|step| story.take_step(*step));
+        for step in order {
+            story.take_step(*step);
+        }
 
         violation = story
             .violation()

@@ -33,7 +33,11 @@ fn mutate_value(value: &mut Value, rng: &mut SimRng) {
             match rng.below(8) {
                 0 => drop(members.remove(&name)),
                 1 => drop(members.insert(format!("{name}x"), json!(1))),
-                _ => members.get_mut(&name).into_iter().for_each(|value| mutate_value(value, rng)),
+                _ => {
+                    if let Some(value) = members.get_mut(&name) {
+                        mutate_value(value, rng);
+                    }
+                }
             }
         }
         Value::Array(items) if !items.is_empty() && rng.chance(80) => {
@@ -41,7 +45,11 @@ fn mutate_value(value: &mut Value, rng: &mut SimRng) {
             match rng.below(6) {
                 0 => drop(items.remove(at)),
                 1 => items.extend(items.get(at).cloned()),
-                _ => items.get_mut(at).into_iter().for_each(|value| mutate_value(value, rng)),
+                _ => {
+                    if let Some(value) = items.get_mut(at) {
+                        mutate_value(value, rng);
+                    }
+                }
             }
         }
         other => *other = edge_case_value(rng),
@@ -103,7 +111,9 @@ fn mutate_text(bytes: &mut Vec<u8>, rng: &mut SimRng) {
         }
         _ => {
             let bit = 1 << rng.below(8);
-            bytes.get_mut(at).into_iter().for_each(|byte| *byte ^= bit);
+            if let Some(byte) = bytes.get_mut(at) {
+                *byte ^= bit;
+            }
         }
     }
 }

@@ -232,7 +232,7 @@ impl PersonStateSnapshot {
         }
         let is_in = self.own.as_ref().is_some_and(|own| !self.removed.is_removed(own));
         if is_in {
-            for (subject, grant) in grants.iter() {
+            for (subject, grant) in grants {
                 if self.removed.is_removed(&grant.by) {
                     found.push(format!("{subject} is said by a machine that was removed"));
                 }

@@ -140,9 +140,10 @@ impl TuiApp {
     fn find_next_match(&mut self, direction: SearchDirection) {
         let ReviewState { matches, current_match, .. } = &self.review;
         let is_forward = direction == SearchDirection::Forward;
-        let next_match = match is_forward {
-            true => matches.iter().find(|line| Some(**line) > *current_match),
-            false => matches.iter().rfind(|line| current_match.is_none_or(|at| **line < at)),
+        let next_match = if is_forward {
+            matches.iter().find(|line| Some(**line) > *current_match)
+        } else {
+            matches.iter().rfind(|line| current_match.is_none_or(|at| **line < at))
         };
         if let Some(&line) = next_match {
             return self.move_to_match(line);

@@ -50,7 +50,9 @@ impl DetailPaneWriter<'_> {
         ] {
             if sample.total > 0 {
                 self.write_heading(&format!("{heading}: {}", sample.total));
-                sample.items.iter().for_each(|item| self.write_styled_quote(item, style));
+                for item in &sample.items {
+                    self.write_styled_quote(item, style);
+                }
             }
         }
         self.write_section("Earlier output of the check", earlier_output);
@@ -74,7 +76,9 @@ impl DetailPaneWriter<'_> {
         let start_line = self.document.lines.len();
         let skipped_lines =
             if is_alone { 0 } else { text.lines().count().saturating_sub(LAST_LINES) };
-        text.lines().skip(skipped_lines).for_each(|line| self.write_quote(line));
+        for line in text.lines().skip(skipped_lines) {
+            self.write_quote(line);
+        }
         if text.is_empty() {
             self.write_prose("None yet.", DIM);
         }
@@ -93,7 +97,9 @@ impl DetailPaneWriter<'_> {
         if changes.files.len() <= 1 && changes.patch.len() <= SHORT_PATCH_BYTES {
             self.document.lines.extend(patch::render_patch(changes, "", self.width).0);
         } else {
-            changes.unshown.iter().for_each(|text| self.write_prose(text, WARN));
+            for text in &changes.unshown {
+                self.write_prose(text, WARN);
+            }
             self.write_prose("Press v to review them.", DIM);
         }
     }

@@ -14,12 +14,13 @@ use crate::theme::{DIM, PLAIN, STRONG};
 /// Draws the list beside the patch, or above it on a narrow screen. Returns the patch's area.
 pub(super) fn list(app: &TuiApp, frame: &mut Frame<'_>, body: Rect) -> Rect {
     let (files, selected) = app.reviewed_files();
-    let layout = match body.width >= WIDE {
-        true => Layout::horizontal([Length((body.width * 3 / 10).min(56)), Fill(1)]),
-        false => Layout::vertical([
+    let layout = if body.width >= WIDE {
+        Layout::horizontal([Length((body.width * 3 / 10).min(56)), Fill(1)])
+    } else {
+        Layout::vertical([
             Length(saturating_u16(files.len() + 2).min(body.height / 3).max(3)),
             Fill(1),
-        ]),
+        ])
     };
     let [area, rest] = layout.areas(body);
 

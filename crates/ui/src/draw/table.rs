@@ -115,7 +115,9 @@ fn column_widths(section: &TuiListSection, room: usize) -> Vec<usize> {
     }
     let gaps = widths.iter().filter(|width| **width > 0).count().saturating_sub(1) * GAP;
     for _ in room.saturating_sub(gaps)..widths.iter().sum() {
-        widths.iter_mut().max().into_iter().for_each(|widest| *widest -= 1);
+        if let Some(widest) = widths.iter_mut().max() {
+            *widest -= 1;
+        }
     }
     widths
 }

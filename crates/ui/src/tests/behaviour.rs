@@ -186,8 +186,12 @@ fn a_peers_text_cannot_leave_its_place() {
             session.folder = text.clone();
             session.branch = text.clone();
         }
-        overview.directory.iter_mut().for_each(|entry| entry.doing = text.clone());
-        overview.tasks.iter_mut().for_each(|task| task.title = PeerText::new(hostile.clone()));
+        for entry in &mut overview.directory {
+            entry.doing = text.clone();
+        }
+        for task in &mut overview.tasks {
+            task.title = PeerText::new(hostile.clone());
+        }
 
         for script in ["", "j", "2", "2G", "3", "4", "4jc"] {
             let mut rig = ScreenFixture::new(80, 24);

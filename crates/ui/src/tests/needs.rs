@@ -39,7 +39,7 @@ fn every_view_reports_the_same_needs_and_states() {
     let overview = everything();
     let needs: Vec<_> =
         overview.attention_items().into_iter().map(|need| need.summary(&overview)).collect();
-    let mut kinds: Vec<_> = needs.iter().map(|need| need.kind).collect();
+    let mut kinds: Vec<_> = needs.iter().map(|need| need.kind.as_str()).collect();
     let events = OverviewWatcher::default()
         .changes_since_last(Some(&overview))
         .into_iter()
@@ -59,7 +59,7 @@ fn every_view_reports_the_same_needs_and_states() {
     );
     for need in &needs {
         let start: String = need.summary_line().chars().take(12).collect();
-        let has_it = |row: &str| row.contains(need.kind) && row.contains(&start);
+        let has_it = |row: &str| row.contains(need.kind.as_str()) && row.contains(&start);
         assert!(screen.lines().any(has_it), "{need:?}\n{screen}");
     }
     kinds.sort_unstable();

@@ -181,7 +181,9 @@ fn conversation_view(
         }
         _ => {}
     }
-    detail.messages.iter_mut().for_each(links::add_links);
+    for message in &mut detail.messages {
+        links::add_links(message);
+    }
     detail
 }
 
@@ -196,9 +198,9 @@ fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: Ses
             None => overview.describe_peer(entry),
         });
         if session.is_some() {
-            card.facts
-                .iter_mut()
-                .for_each(|(_, text)| *text = spelling::abbreviate_home_paths(text));
+            for (_, text) in &mut card.facts {
+                *text = spelling::abbreviate_home_paths(text);
+            }
         }
         detail.head = Some(card);
         detail.sends = sends;
@@ -289,14 +291,10 @@ fn mail_cards(
     } else {
         DisplayedBodyKind::Status
     };
-    match has_body_kind(answer_kind) {
-        true => {
-            vec![
-                request,
-                WebCard { tag, open, ..card(answer_kind, !is_outgoing, entry.changed_at()) },
-            ]
-        }
-        false => vec![WebCard { tag, open, ..request }],
+    if has_body_kind(answer_kind) {
+        vec![request, WebCard { tag, open, ..card(answer_kind, !is_outgoing, entry.changed_at()) }]
+    } else {
+        vec![WebCard { tag, open, ..request }]
     }
 }
 

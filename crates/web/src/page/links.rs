@@ -6,7 +6,9 @@ use super::markdown::MarkdownNode::{self, Element, Numbered, Text};
 
 /// Links the addresses in a card's texts, except in code.
 pub(super) fn add_links(card: &mut WebCard) {
-    card.texts.iter_mut().for_each(|(_, node)| link_node(node));
+    for (_, node) in &mut card.texts {
+        link_node(node);
+    }
 }
 
 fn link_node(node: &mut MarkdownNode) {
@@ -20,7 +22,9 @@ fn link_node(node: &mut MarkdownNode) {
                 previous.push_str(next);
                 true
             });
-            children.iter_mut().for_each(link_node);
+            for child in children.iter_mut() {
+                link_node(child);
+            }
         }
     }
 }

@@ -60,12 +60,12 @@ pub(super) fn parse(source: &str) -> MarkdownNode {
             Event::End(_) => {
                 let Some((tag, siblings)) = parents.pop() else { return source.into() };
                 let children = std::mem::replace(&mut nodes, siblings);
-                nodes.push(match changes_meaning(&tag, &children, preceding_text, source_text) {
-                    true if matches!(tag, Tag::List(_)) => {
-                        MarkdownNode::Element(MarkdownElementKind::Block, vec![source_text.into()])
-                    }
-                    true => source_text.into(),
-                    false => element(&tag, children, source_text),
+                nodes.push(if !changes_meaning(&tag, &children, preceding_text, source_text) {
+                    element(&tag, children, source_text)
+                } else if matches!(tag, Tag::List(_)) {
+                    MarkdownNode::Element(MarkdownElementKind::Block, vec![source_text.into()])
+                } else {
+                    source_text.into()
                 });
             }
             // An escape or an entity stays as it was written, as in `C:\.config` or `&amp;`.

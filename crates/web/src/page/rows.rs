@@ -45,9 +45,10 @@ pub(super) fn agent_sections(overview: &DeviceOverview) -> Vec<WebListSection> {
 }
 
 fn worker_row(overview: &DeviceOverview, row: &WorkerRow) -> Option<WebListRow> {
-    let detail_target = match row.is_running {
-        true => WebDetailTarget::Agent(overview.directory_entry(&row.name)?.address.clone()),
-        false => WebDetailTarget::Review(row.task),
+    let detail_target = if row.is_running {
+        WebDetailTarget::Agent(overview.directory_entry(&row.name)?.address.clone())
+    } else {
+        WebDetailTarget::Review(row.task)
     };
     let files = row.files.map(|count| wording::count_with_noun(count, "file"));
     let check = row.check.map(|check| format!("check {}", check.as_str()));

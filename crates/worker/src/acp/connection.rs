@@ -62,10 +62,9 @@ impl AcpAgentStdin {
         let (lines, queued) = mpsc::sync_channel::<Option<String>>(UNWRITTEN);
         // A write fails when the agent has exited, which the reader reports.
         thread::spawn(move || {
-            queued
-                .iter()
-                .map_while(|line| line)
-                .for_each(|line| drop(pipe.write_all(line.as_bytes())));
+            for line in queued.iter().map_while(|line| line) {
+                drop(pipe.write_all(line.as_bytes()));
+            }
         });
         Self { lines, waiting: Arc::default() }
     }

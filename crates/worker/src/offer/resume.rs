@@ -62,14 +62,15 @@ fn check_resumable(
 ) -> Result<(), &'static str> {
     worker.result.as_ref().ok_or(BUSY)?;
     let cwd = Path::new(worker.cwd.as_deref().ok_or(GONE)?);
-    let is_in_place = match offer.worktree {
-        true if cwd == offer.cwd => false,
-        true if !cwd.is_dir() => return Err(GONE),
-        true => {
-            let worktree = worktrees.containing(cwd).ok_or(GONE)?;
-            worktrees.all_of_checkout(&offer.cwd).contains(&worktree)
-        }
-        false => cwd == offer.cwd,
+    let is_in_place = if !offer.worktree {
+        cwd == offer.cwd
+    } else if cwd == offer.cwd {
+        false
+    } else if !cwd.is_dir() {
+        return Err(GONE);
+    } else {
+        let worktree = worktrees.containing(cwd).ok_or(GONE)?;
+        worktrees.all_of_checkout(&offer.cwd).contains(&worktree)
     };
     let harness = if offer.acp { Harness::Acp.name() } else { &offer.harness };
     (is_in_place && worker.harness.as_deref() == Some(harness)).then_some(()).ok_or(CHANGED)

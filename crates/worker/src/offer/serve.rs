@@ -183,9 +183,10 @@ impl OfferServer<'_> {
             }
             OfferServerAction::Stop(names) => self.stop_workers(names).await,
             OfferServerAction::Steer { task, mail } => {
-                match self.forward_follow_up(worker_of(task)?, mail).await? {
-                    true => self.mark_read(mail).await,
-                    false => Ok(()),
+                if self.forward_follow_up(worker_of(task)?, mail).await? {
+                    self.mark_read(mail).await
+                } else {
+                    Ok(())
                 }
             }
             OfferServerAction::MarkRead(mail) => self.mark_read(mail).await,
@@ -408,9 +409,10 @@ impl OfferServer<'_> {
 /// Returns a message's text, followed by the paths of its attachments.
 fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client::files::Error> {
     let paths = save::attachment_paths(id, message)?;
-    Ok(match paths.is_empty() {
-        true => message.text(),
-        false => format!("{}\n\nAttachments:\n{}", message.text(), paths.join("\n")),
+    Ok(if paths.is_empty() {
+        message.text()
+    } else {
+        format!("{}\n\nAttachments:\n{}", message.text(), paths.join("\n"))
     })
 }
 

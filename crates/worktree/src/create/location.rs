@@ -166,9 +166,10 @@ impl Worktree {
 
     /// Returns the folder of the stage, which its checkout's worktrees share.
     pub(crate) fn stage_folder(&self) -> PathBuf {
-        match self.path.starts_with(&self.checkout.folder) {
-            true => choose_folder(&self.checkout).0.join(STAGE),
-            false => self.path.with_file_name(STAGE),
+        if self.path.starts_with(&self.checkout.folder) {
+            choose_folder(&self.checkout).0.join(STAGE)
+        } else {
+            self.path.with_file_name(STAGE)
         }
     }
 }

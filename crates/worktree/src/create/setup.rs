@@ -40,9 +40,10 @@ impl Worktree {
         self.restore_link()?;
         copy_index(&mirror.join("index"), &git_dir.join("index"))?;
         // Submodules that it has initialised keep their repositories in the mirror.
-        match mirror.join("modules").exists() {
-            true => fs::remove_file(mirror.join("config"))?,
-            false => fs::remove_dir_all(mirror)?,
+        if mirror.join("modules").exists() {
+            fs::remove_file(mirror.join("config"))?
+        } else {
+            fs::remove_dir_all(mirror)?
         }
 
         let mut names =

@@ -297,9 +297,9 @@ pub(crate) fn write_back(git: &GitRunner<'_>, changes: &[GitFileChange]) -> io::
         }
         if old.is_absent() {
             // Only an empty folder is removed.
-            path.ancestors()
-                .skip(1)
-                .for_each(|folder| drop(fs::remove_dir(checkout_root.join(folder))));
+            for folder in path.ancestors().skip(1) {
+                drop(fs::remove_dir(checkout_root.join(folder)));
+            }
         }
     }
 

@@ -161,11 +161,10 @@ impl GitCheckout {
 
     /// Returns `HEAD` if it keeps commits for the person. A detached one may only be a look at a worker's.
     pub(crate) fn head_if_persistent(&self) -> Option<&'static str> {
-        let is_on_branch = match self.common.join("reftable").exists() {
-            true => self.git().branch_of("HEAD").is_some(),
-            false => {
-                read_text(&self.git_dir.join("HEAD")).is_some_and(|head| head.starts_with("ref: "))
-            }
+        let is_on_branch = if self.common.join("reftable").exists() {
+            self.git().branch_of("HEAD").is_some()
+        } else {
+            read_text(&self.git_dir.join("HEAD")).is_some_and(|head| head.starts_with("ref: "))
         };
         (is_on_branch || self.has_jj()).then_some("HEAD")
     }

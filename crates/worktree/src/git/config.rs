@@ -44,9 +44,10 @@ impl GitConfig {
         if let Some(GitSetting { key, file, .. }) = untrusted_setting {
             let file = file.as_deref().unwrap_or(Path::new("the environment")).display();
             let repo_config_path = checkout.common.join("config");
-            let safe_location = match is_worker_writable(&repo_config_path, checkout) {
-                true => "a file that your global settings name with `includeIf`".to_owned(),
-                false => repo_config_path.display().to_string(),
+            let safe_location = if is_worker_writable(&repo_config_path, checkout) {
+                "a file that your global settings name with `includeIf`".to_owned()
+            } else {
+                repo_config_path.display().to_string()
             };
             return Err(io::Error::other(format!(
                 "git's setting {key} in {file} could run a worker's code; remove it, or if it is yours, set it in {safe_location} to a program outside the worktrees"
@@ -126,9 +127,9 @@ impl GitConfig {
 
         // Git LFS starts its extensions in its own folder. In this spelling it runs in the checkout.
         if self.0.iter().any(|setting| setting.key.starts_with("lfs.extension.")) {
-            programs
-                .values_mut()
-                .for_each(|command| *command = command.replacen("git-lfs ", "git lfs ", 1));
+            for command in programs.values_mut() {
+                *command = command.replacen("git-lfs ", "git lfs ", 1);
+            }
         }
         programs
     }

@@ -39,12 +39,15 @@ impl GitRunner<'_> {
 
 /// Returns these programs with the filters and merge drivers running in `checkout`, and the hooks off.
 pub(crate) fn relocated_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
-    let relocate = |(key, command): (&String, &String)| match key.ends_with(".command") {
-        true => (key.clone(), ":".to_owned()),
-        false => (
-            key.clone(),
-            command_in_checkout(key, command, checkout).unwrap_or_else(|| command.clone()),
-        ),
+    let relocate = |(key, command): (&String, &String)| {
+        if key.ends_with(".command") {
+            (key.clone(), ":".to_owned())
+        } else {
+            (
+                key.clone(),
+                command_in_checkout(key, command, checkout).unwrap_or_else(|| command.clone()),
+            )
+        }
     };
     programs.iter().map(relocate).collect()
 }

@@ -79,9 +79,12 @@ impl Worktree {
                 left_by_git.entry(name).or_insert(blob);
             }
         }
-        left_by_git.retain(|name, blob| match handed_back.contains_key(*name) {
-            true => has_markers(git, name),
-            false => !is_resolved(git, name, blob),
+        left_by_git.retain(|name, blob| {
+            if handed_back.contains_key(*name) {
+                has_markers(git, name)
+            } else {
+                !is_resolved(git, name, blob)
+            }
         });
 
         match &left_by_git.into_keys().collect::<Vec<_>>()[..] {

@@ -271,12 +271,12 @@ impl<'a> PartialCheckout<'a> {
                 .join(&change.path)
                 .symlink_metadata()
                 .is_ok_and(|found| found.is_file() && found.len() == 0);
-            match paths_unlike_new.contains(&change.path) {
-                false => partial.written.push(change),
-                true if is_empty || !changes::has_file(checkout_root, &change.path) => {
-                    partial.unfilled.push(change)
-                }
-                true => partial.edited.push(change.name()),
+            if !paths_unlike_new.contains(&change.path) {
+                partial.written.push(change)
+            } else if is_empty || !changes::has_file(checkout_root, &change.path) {
+                partial.unfilled.push(change)
+            } else {
+                partial.edited.push(change.name())
             }
         }
         Ok(partial)
@@ -368,10 +368,9 @@ fn journal_file(worktrees: &WorktreeRegistry, checkout: &GitCheckout) -> PathBuf
 /// Errors: the note cannot be read, so nobody knows how far its merge got.
 fn read_note(file: &Path) -> io::Result<Option<FastForwardMerge>> {
     // Opening a named pipe would block.
-    let bytes = file.metadata().and_then(|found| match found.is_file() {
-        true => fs::read(file),
-        false => Ok(Vec::new()),
-    });
+    let bytes = file
+        .metadata()
+        .and_then(|found| if found.is_file() { fs::read(file) } else { Ok(Vec::new()) });
     match bytes {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(cause) => {

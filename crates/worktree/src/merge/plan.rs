@@ -499,7 +499,9 @@ impl MergePlan {
         if !commits.is_empty() || self.merged_parent.is_none() {
             self.steps = commits;
         } else {
-            self.steps.iter_mut().for_each(|step| step.tree.clone_from(&step.onto));
+            for step in &mut self.steps {
+                step.tree.clone_from(&step.onto);
+            }
         }
         // Our git has its own copy of the settings. The post-commit hook's git does not.
         GitConfig::read(&target.checkout)?;

@@ -122,9 +122,10 @@ impl Worktree {
         let origin = self.origin()?;
         let head = self.head_reference();
         let tip = self.checkout.git().resolve(&head).unwrap_or(head);
-        let now = match self.is_checked_out() {
-            true => self.snapshot(&self.private_git(&origin, None)?, &origin)?.tree,
-            false => tip.clone(),
+        let now = if self.is_checked_out() {
+            self.snapshot(&self.private_git(&origin, None)?, &origin)?.tree
+        } else {
+            tip.clone()
         };
         // A partial clone may have to fetch, which only a trusted configuration may do.
         let target = MergeTarget::at(self.target_checkout(cwd), &self.all);
@@ -160,9 +161,10 @@ impl Worktree {
 
 impl LockedWorktree {
     pub(crate) fn commit_left_over(&mut self) -> io::Result<SnapshotOmissions> {
-        match self.worktree.is_checked_out() {
-            true => self.commit(None, None),
-            false => Ok(SnapshotOmissions::default()),
+        if self.worktree.is_checked_out() {
+            self.commit(None, None)
+        } else {
+            Ok(SnapshotOmissions::default())
         }
     }
 }

@@ -336,9 +336,11 @@ fn recreate_git_dir(
         files::rename(saved_index, git_dir.join("index"))?;
     }
     // The setup command must not write through an earlier merge's links.
-    let mut links =
-        LINKED.map(|name| folder.join(name)).into_iter().filter(|path| path.is_symlink());
-    links.try_for_each(|link| fs::remove_file(&link).or_else(|_| fs::remove_dir(&link)))
+    let links = LINKED.map(|name| folder.join(name)).into_iter().filter(|path| path.is_symlink());
+    for link in links {
+        fs::remove_file(&link).or_else(|_| fs::remove_dir(&link))?;
+    }
+    Ok(())
 }
 
 /// Links one of the checkout's folders into the stage, unless the stage has it. Returns whether it did.

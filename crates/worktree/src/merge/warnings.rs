@@ -34,8 +34,9 @@ pub(crate) fn credential_warnings(
     let mut suspect_lines: HashSet<_> = scan.suspect_lines().collect();
     if !suspect_lines.is_empty() {
         added_lines::read_files_of(git, &[start.to_owned()], |_, text| {
-            added_lines::lines(text)
-                .for_each(|line| _ = suspect_lines.remove(&added_lines::normalized(line)));
+            for line in added_lines::lines(text) {
+                suspect_lines.remove(&added_lines::normalized(line));
+            }
         })?;
     }
     let findings = [(CREDENTIAL, &scan.with_credentials(&suspect_lines)), (LARGE, &scan.large)];
@@ -151,7 +152,9 @@ fn only_in_history(
     let final_entries: BTreeMap<_, _> =
         whole.iter().map(|change| (&change.path, &change.new)).collect();
     let mut changes_by_path = BTreeMap::<_, Vec<_>>::new();
-    history.iter().for_each(|change| changes_by_path.entry(&change.path).or_default().push(change));
+    for change in history {
+        changes_by_path.entry(&change.path).or_default().push(change);
+    }
 
     // Each file's shown versions come first, and then the others.
     let mut versions = Vec::new();

@@ -109,9 +109,10 @@ impl LockedWorktree {
                 return Ok(PushRemotes { head: head_remote, base, at_head, at_base });
             }
         }
-        let at_base = match head_remote.push_source == head_remote.name {
-            true => at_head.clone(),
-            false => head_remote.branches(git, &head_remote.name)?,
+        let at_base = if head_remote.push_source == head_remote.name {
+            at_head.clone()
+        } else {
+            head_remote.branches(git, &head_remote.name)?
         };
         Ok(PushRemotes { base: head_remote.clone(), head: head_remote, at_head, at_base })
     }
@@ -286,12 +287,12 @@ impl Worktree {
 
 /// Lets git ask for a password only if the person is at its terminal. Otherwise a stalled transfer ends.
 pub(crate) fn with_prompt_policy(git: GitRunner<'static>, can_prompt: bool) -> GitRunner<'static> {
-    match can_prompt {
-        true => git.in_foreground().with_variable("GIT_TERMINAL_PROMPT", "1"),
-        false => git
-            .in_foreground()
+    if can_prompt {
+        git.in_foreground().with_variable("GIT_TERMINAL_PROMPT", "1")
+    } else {
+        git.in_foreground()
             .with_variable("SSH_ASKPASS_REQUIRE", "force")
             .with_setting("http.lowSpeedLimit", "1")
-            .with_setting("http.lowSpeedTime", "120"),
+            .with_setting("http.lowSpeedTime", "120")
     }
 }

@@ -232,7 +232,9 @@ impl MergePlan {
         if !lines.is_empty() || !passwords.is_empty() {
             added_lines::read_files_of(&self.target.git(), public, |id, text| {
                 lines.remove(id);
-                added_lines::lines(text).for_each(|line| _ = lines.remove(&normalized(line)));
+                for line in added_lines::lines(text) {
+                    lines.remove(&normalized(line));
+                }
                 let text = String::from_utf8_lossy(text);
                 passwords.retain(|word| !text.contains(word));
             })?;

@@ -139,10 +139,12 @@ impl MergePlan {
                     ));
                 }
 
-                let rule = match published.has_object(&change.new.id) {
-                    true => MatchRule::AnyLine,
-                    false if is_visited => MatchRule::AnyLineIn(name),
-                    false => MatchRule::MostLines,
+                let rule = if published.has_object(&change.new.id) {
+                    MatchRule::AnyLine
+                } else if is_visited {
+                    MatchRule::AnyLineIn(name)
+                } else {
+                    MatchRule::MostLines
                 };
                 let lines = significant_lines(lines);
                 private_lines.extend(PrivateLines::new_if_published(lines, rule, published));

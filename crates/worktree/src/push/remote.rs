@@ -139,11 +139,10 @@ impl GitRemote {
         let push_args =
             ["push", "--no-follow-tags", "--recurse-submodules=no", &lease, &self.name, &refspec];
         let push_output = git.run_with_output_tail(push_args).map_err(|error| {
-            match error.to_string().contains("(stale info)") {
-                true => {
-                    io::Error::other(format!("somebody has changed its branch {branch} meanwhile"))
-                }
-                false => error,
+            if error.to_string().contains("(stale info)") {
+                io::Error::other(format!("somebody has changed its branch {branch} meanwhile"))
+            } else {
+                error
             }
         });
         Ok(request_link(&push_output.map_err(|error| self.error("push to", &error))?))

@@ -50,9 +50,10 @@ impl PushPlan {
     /// Finds the first regular file, or else the first link.
     fn find_template(&self, is_gitlab: bool) -> Option<TemplateFile> {
         let git = self.commits.target.git();
-        let (folders, stem) = match is_gitlab {
-            true => (&[GITLAB_FOLDER][..], "default"),
-            false => (&GITHUB_FOLDERS[..], "pull_request_template"),
+        let (folders, stem) = if is_gitlab {
+            (&[GITLAB_FOLDER][..], "default")
+        } else {
+            (&GITHUB_FOLDERS[..], "pull_request_template")
         };
 
         let mut files = Vec::new();

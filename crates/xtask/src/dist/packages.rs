@@ -63,12 +63,15 @@ impl PackageFormat {
             Self::Deb => &["dpkg-deb", "gzip"],
             Self::Npm => &["npm"],
         };
-        tools.iter().try_for_each(|tool| {
-            output(program::command(tool.as_ref()).arg("--version")).map(drop).map_err(|error| {
-                let name = self.name();
-                format!("{error}\nNext: install {tool}, or use --formats without \"{name}\".")
-            })
-        })
+        for tool in tools {
+            output(program::command(tool.as_ref()).arg("--version")).map(drop).map_err(
+                |error| {
+                    let name = self.name();
+                    format!("{error}\nNext: install {tool}, or use --formats without \"{name}\".")
+                },
+            )?;
+        }
+        Ok(())
     }
 
     /// Builds the package in `work` and returns its file name.
@@ -257,7 +260,10 @@ fn autoloaded(script: &str) -> String {
 
 fn copy_documents(folder: &Path) -> Result<(), String> {
     system::copy(&source_file("docs/users/install.md"), &folder.join("install.md"))?;
-    DOCUMENTS.iter().try_for_each(|name| system::copy(&source_file(name), &folder.join(name)))
+    for name in &DOCUMENTS {
+        system::copy(&source_file(name), &folder.join(name))?;
+    }
+    Ok(())
 }
 
 /// Makes the modes independent of the builder's umask.

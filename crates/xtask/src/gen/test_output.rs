@@ -19,9 +19,10 @@ pub(super) fn rewrite(files: &[TextFile]) -> Result<(), Vec<String>> {
     cargo.args(files.iter().filter_map(test_filter));
 
     let status = cargo.env("UPDATE_DOCS", "1").env("INSTA_UPDATE", "always").status();
-    match status.map_err(|error| vec![format!("cannot run cargo: {error}")])?.success() {
-        true => Ok(()),
-        false => Err(vec!["a test that writes a page or a snapshot failed: see above".to_owned()]),
+    if status.map_err(|error| vec![format!("cannot run cargo: {error}")])?.success() {
+        Ok(())
+    } else {
+        Err(vec!["a test that writes a page or a snapshot failed: see above".to_owned()])
     }
 }
 

@@ -146,7 +146,9 @@ fn flatten(parent: &str, tree: &str, imports: &mut Vec<(String, String)>) {
             depth += i32::from(c == '{') - i32::from(c == '}');
             c == ',' && depth == 0
         });
-        items.for_each(|item| flatten(&format!("{parent}{head}"), item, imports));
+        for item in items {
+            flatten(&format!("{parent}{head}"), item, imports);
+        }
     } else if !tree.is_empty() {
         let (path, alias) = tree.split_once(" as ").map_or((tree, None), |(p, a)| (p, Some(a)));
         let path = format!("{parent}{path}").trim_end_matches("::self").to_owned();

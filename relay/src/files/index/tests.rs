@@ -71,13 +71,15 @@ fn each_limit_refuses_until_older_files_expire() {
 
     let whole = name(1, 2, 1);
     let unfinished = name(2, 2, 2);
-    [(whole, 1), (whole, 0), (unfinished, 1)]
-        .into_iter()
-        .for_each(|(name, segment)| index.record_stored(name, segment, Ms(5)));
+    for (name, segment) in [(whole, 1), (whole, 0), (unfinished, 1)] {
+        index.record_stored(name, segment, Ms(5));
+    }
     assert_eq!(index.expired(Ms(UNFINISHED_MS + 4)), []);
     assert_eq!(index.expired(Ms(TTL_MS + 5)), [(unfinished.id, unfinished)]);
     assert!(index.get(whole.id, Ms(TTL_MS + GRACE_MS + 5)).is_none());
-    [whole.id, unfinished.id].into_iter().for_each(|id| index.remove(id));
+    for id in [whole.id, unfinished.id] {
+        index.remove(id);
+    }
     assert_eq!((index.usage(), index.owners()), ((0, 0), vec![]));
 
     // A segment that arrives after its file was deleted is not served, and the next sweep

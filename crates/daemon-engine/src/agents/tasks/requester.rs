@@ -114,12 +114,12 @@ pub(crate) fn cancel_failed(
     if sent.code == Some(Code::NotFound) && has_arrived(&row) {
         split_refusal(send_cancel(engine, cx, &row, None))?.ok();
     }
-    let reason = match is_undecrypted(sent.code) {
-        true => "that device cannot decrypt it until `messaging doctor` passes there",
-        false if sent.code == Some(Code::NotFound) => {
-            "not_found (that device does not have this task)"
-        }
-        false => sent.code.unwrap_or(Code::Expired).as_str(),
+    let reason = if is_undecrypted(sent.code) {
+        "that device cannot decrypt it until `messaging doctor` passes there"
+    } else if sent.code == Some(Code::NotFound) {
+        "not_found (that device does not have this task)"
+    } else {
+        sent.code.unwrap_or(Code::Expired).as_str()
     };
     let mut text = format!("the cancel was not confirmed: {reason}");
     let is_pending = sent.stage == Stage::Expired || is_undecrypted(sent.code);
@@ -424,9 +424,10 @@ fn send_cancel(
 
 /// Returns the executor's last known state, against which its next update is checked.
 fn executor_state(row: &TaskRow) -> TaskState {
-    match has_ended_here(row) {
-        true => row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted),
-        false => row.state,
+    if has_ended_here(row) {
+        row.late.as_ref().and_then(state_of).unwrap_or(TaskState::Submitted)
+    } else {
+        row.state
     }
 }
 

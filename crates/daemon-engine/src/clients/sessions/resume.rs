@@ -93,7 +93,9 @@ fn rename(
 ) -> Result<(), StoreError> {
     forget_conversation(cx, row)?;
     conversations::return_waiting_approvals(cx.tx, row)?;
-    holder.iter().try_for_each(|holder| close(cx, holder))?;
+    if let Some(holder) = &holder {
+        close(cx, holder)?;
+    }
     sessions::update(cx.tx, &SessionRow { name: name.clone(), ..row.clone() })?;
 
     let mut left = SessionRow { key_hash: format!("renamed {}", cx.ulid()), ..row.clone() };

@@ -30,7 +30,7 @@ pub(in crate::handlers) fn check(
     let links = CausalLinks { reply_to: params.reply_to.as_ref(), ..CausalLinks::default() };
 
     let mut local_recipient_count = 0;
-    for address in params.to.iter() {
+    for address in &params.to {
         let address = Address::parse(address.as_str())?;
         key_directory::check_records_fresh(engine, cx, [&address.person])?;
         prepare_own(engine, cx, &address, false)?;

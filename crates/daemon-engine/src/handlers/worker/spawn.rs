@@ -96,7 +96,9 @@ pub(super) fn create(
     let widest_scope = parent.tree.scope.unwrap_or(WorkerScope::Team);
     let scope = params.scope.unwrap_or(widest_scope.min(WorkerScope::Tree));
     crate::handlers::scope::check_within(&parent, scope)?;
-    params.groups.iter().try_for_each(|name| group::check_name(name, "groups"))?;
+    for name in &params.groups {
+        group::check_name(name, "groups")?;
+    }
     let keeper_hash = sessions::key_hash(&params.keeper_key)?;
     if workers::by_keeper(cx.tx, &keeper_hash)?.is_some() {
         return Err(CallError::refused(Code::InvalidState, "keeperKey is in use"));
@@ -150,7 +152,9 @@ pub(super) fn create(
         result: None,
     };
     workers::insert(cx.tx, &row)?;
-    params.groups.iter().try_for_each(|name| groups::add(cx.tx, name, session.id))?;
+    for name in &params.groups {
+        groups::add(cx.tx, name, session.id)?;
+    }
     engine.turns.set_peek_enabled(cx, session.id, params.peek)?;
     engine.turns.record(
         cx,
@@ -165,7 +169,9 @@ pub(super) fn create(
         executor::apply_report(engine, cx, offered.clone(), report, executor::DAEMON)?;
     }
 
-    row.keeper.into_iter().for_each(|keeper| engine.ipc.add_host(keeper));
+    if let Some(keeper) = row.keeper {
+        engine.ipc.add_host(keeper);
+    }
     engine.workers.on_worker_added(cx.mono());
     engine.presence.mark_changed();
     cx.log(LogEvent::WorkerSpawned { name: session.name });

@@ -105,7 +105,9 @@ impl RemotePrompts {
             .open
             .iter_mut()
             .filter_map(|prompt| prompt.notify_at.take_if(|at| *at <= now).and(Some(&prompt.view)));
-        due.for_each(|view| out.push(notification(view, notify)));
+        for view in due {
+            out.push(notification(view, notify));
+        }
     }
 
     /// Drops a call that was answered `internal`.

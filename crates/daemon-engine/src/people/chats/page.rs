@@ -43,9 +43,12 @@ pub(crate) fn read_page(
     let by_time = params.by_time
         || (params.copies && params.after.is_none() && lines::has_copies(cx.tx, Some(key))?);
     let tables = ChatTable::shown(params.copies);
-    let load = |start| match by_time {
-        true => lines::page_by_time(cx.tx, tables, key, thread, start, row_limit),
-        false => lines::page(cx.tx, tables, key, thread, start, row_limit),
+    let load = |start| {
+        if by_time {
+            lines::page_by_time(cx.tx, tables, key, thread, start, row_limit)
+        } else {
+            lines::page(cx.tx, tables, key, thread, start, row_limit)
+        }
     };
 
     let mut start = match (&params.before, &params.after) {

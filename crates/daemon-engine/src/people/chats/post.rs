@@ -319,7 +319,10 @@ pub(super) fn send_unrecorded(
     cx: &mut TurnContext<'_, '_>,
     copies: Vec<SealedChatCopy>,
 ) -> Result<(), StoreError> {
-    copies.into_iter().try_for_each(|SealedChatCopy { to, sealed }| queue(engine, cx, &to, sealed))
+    for SealedChatCopy { to, sealed } in copies {
+        queue(engine, cx, &to, sealed)?;
+    }
+    Ok(())
 }
 
 fn queue(

@@ -151,7 +151,7 @@ pub(crate) fn repair(
 
     // A receiver refuses a whole removal for one person whom it does not list. Removals go first, to make room.
     let mut ops = Vec::new();
-    for person in remove.iter() {
+    for person in remove {
         let recipients = post::recipient_devices(engine, persons.iter().chain([person]));
         ops.push((
             recipients,

@@ -137,9 +137,10 @@ pub(crate) fn on_mail_kept(
         )?;
     }
 
-    BTreeSet::from_iter(persons)
-        .into_iter()
-        .try_for_each(|person| enforce_persons_limit(engine, cx, person))
+    for person in BTreeSet::from_iter(persons) {
+        enforce_persons_limit(engine, cx, person)?;
+    }
+    Ok(())
 }
 
 fn enforce_persons_limit(

@@ -70,9 +70,10 @@ pub(crate) fn on_device_added(
             .iter()
             .map(|name| format!("`messaging channel invite {name} {person}`"))
             .collect();
-        let advice = match commands.is_empty() {
-            true => String::new(),
-            false => format!(" To add them to their channels again, run {}.", commands.join(", ")),
+        let advice = if commands.is_empty() {
+            String::new()
+        } else {
+            format!(" To add them to their channels again, run {}.", commands.join(", "))
         };
         format!(
             "{person} is in the team again, with new keys on '{label}'. Check that it is the same person before you allow them anything.{advice}"

@@ -180,11 +180,16 @@ fn store_page(
         }
     }
 
-    read_rooms.iter().try_for_each(|room| lines::advance_cursor(cx.tx, room))?;
+    for room in &read_rooms {
+        lines::advance_cursor(cx.tx, room)?;
+    }
     if let Some(copy) = last_copies.values().next() {
         chats::enforce_limit(engine, cx, copy)?;
     }
-    last_copies.values().try_for_each(|copy| announce(engine, cx, &mut names, copy))
+    for copy in last_copies.values() {
+        announce(engine, cx, &mut names, copy)?;
+    }
+    Ok(())
 }
 
 /// Tells the clients that asked for copies about a room's last new one, and looks up the name of a direct chat's person.

@@ -102,9 +102,10 @@ fn next_signal(
         resend: progress.has_gap || !progress.heard,
         ..HistorySignal::default()
     };
-    let bytes = match wants_page(cx.tx, progress, counter, is_online)? {
-        true => fill_page(cx, &mut signal, progress, device, counter)?,
-        false => 0,
+    let bytes = if wants_page(cx.tx, progress, counter, is_online)? {
+        fill_page(cx, &mut signal, progress, device, counter)?
+    } else {
+        0
     };
 
     let is_silent =

@@ -19,7 +19,9 @@ const OPS: &str = "channel:ops";
 fn team() -> DaemonEngineFixture {
     let mut engines =
         DaemonEngineFixture::connected(&[("alice", "pc"), ("bob", "pc"), ("carol", "pc")]);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     engines
 }
 
@@ -105,7 +107,9 @@ fn a_backlog_reads_alike_whichever_sender_is_served_first() {
 fn a_holiday_loses_nothing_and_marks_late_messages() {
     let mut engines = team();
     without_bob(&mut engines, |engines| {
-        (0..30).for_each(|number| write(engines, ALICE, "dm:bob", &number.to_string()));
+        for number in 0..30 {
+            write(engines, ALICE, "dm:bob", &number.to_string());
+        }
         engines.doze(10 * DAY);
         assert_eq!(count_messages(engines), 31, "a silent device is sent only the oldest again");
         assert_eq!(lines(engines, ALICE, "dm:bob")[1]["state"], "sent");
@@ -198,7 +202,9 @@ fn resending_stops_for_an_excluded_recipient() {
 fn a_relay_that_delivers_nothing_gets_few_tries() {
     let mut engines = team();
     engines.relay.holds_back = true;
-    (0..40).for_each(|_| write(&mut engines, ALICE, "dm:bob", "hello"));
+    for _ in 0..40 {
+        write(&mut engines, ALICE, "dm:bob", "hello");
+    }
     engines.advance(3_600_000);
 
     // Twenty messages, each with the eight waits that fit an hour.

@@ -25,7 +25,9 @@ fn team() -> DaemonEngineFixture {
         ("bob", "pc"),
         ("alice", "tablet"),
     ]);
-    (0..4).for_each(|at| reconnect(&mut engines, at));
+    for at in 0..4 {
+        reconnect(&mut engines, at);
+    }
     engines
 }
 
@@ -133,7 +135,9 @@ fn linked_devices_show_one_chat_in_teams_and_directories() {
         ("bob@example.org", "pc"),
     ]);
     for mut engines in [team(), directory] {
-        (0..2).for_each(|at| connect_person(&mut engines, at));
+        for at in 0..2 {
+            connect_person(&mut engines, at);
+        }
         say(&mut engines, BOB, "May I deploy?");
         let refusal = say(&mut engines, DESK, "No.");
         say(&mut engines, LAPTOP, "Later.");

@@ -15,7 +15,9 @@ const DAY: u64 = 86_400_000;
 fn team(third: &str) -> DaemonEngineFixture {
     let mut engines =
         DaemonEngineFixture::connected(&[("alice", "laptop"), ("bob", "desk"), (third, "pc")]);
-    (0..3).for_each(|at| engines.admin(at));
+    for at in 0..3 {
+        engines.admin(at);
+    }
     engines.call(BOB, CONN, "identity.rotateEnc", json!({})).unwrap();
     engines.advance(3_000);
     engines

@@ -12,7 +12,9 @@ const PEOPLE: [(&str, &str); 4] = [("alice", "pc"), ("bob", "pc"), ("carol", "pc
 /// Returns a channel of Alice's after she and Bob have changed it at the same time, and everyone has written.
 fn crossed(members: &[&str], alices_method: &str) -> DaemonEngineFixture {
     let mut engines = DaemonEngineFixture::connected(&PEOPLE);
-    (0..4).for_each(|at| engines.admin(at));
+    for at in 0..4 {
+        engines.admin(at);
+    }
     found(&mut engines, 0, "ops", members);
 
     engines.take_offline(0);
@@ -122,7 +124,9 @@ fn here_notifies_unless_the_channel_is_muted() {
 fn only_a_choice_about_that_person_undoes_a_removal() {
     // Bob posts and repairs before he hears of the removal.
     let mut engines = DaemonEngineFixture::connected(&PEOPLE);
-    (0..4).for_each(|at| engines.admin(at));
+    for at in 0..4 {
+        engines.admin(at);
+    }
     found(&mut engines, 0, "ops", &["bob", "carol"]);
     engines.take_offline(1);
     engines.call(0, CONN, "channel.remove", json!({"name": "ops", "persons": ["carol"]})).unwrap();

@@ -12,7 +12,9 @@ use crate::store::rooms::{self, RoomKey};
 
 /// Stores 100 originals, and then 100 copies of other messages.
 fn fill(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
-    (0..100).try_for_each(|n| filed(tx, n, "hi"))?;
+    for n in 0..100 {
+        filed(tx, n, "hi")?;
+    }
     let mut copy = lines::get(tx, &id(0))?.unwrap();
     copy.copied_from = Some(CopySource::new(copy.device, "desk".parse().unwrap()));
     for n in 100..200 {

@@ -22,7 +22,9 @@ const NOTE: &str = "alice withdrew a message";
 
 fn team() -> DaemonEngineFixture {
     let mut engines = super::engines();
-    (0..5).for_each(|at| connect_person(&mut engines, at));
+    for at in 0..5 {
+        connect_person(&mut engines, at);
+    }
     engines
 }
 

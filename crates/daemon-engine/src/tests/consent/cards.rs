@@ -324,7 +324,9 @@ fn re_signed_grant_sends_a_card_and_card_numbers_rise_despite_clock_rollback() {
 #[test]
 fn a_person_without_an_agent_is_listed_while_their_card_is_held() {
     let mut engines = DaemonEngineFixture::reserved(&TWO);
-    (0..2).for_each(|at| engines.admin(at));
+    for at in 0..2 {
+        engines.admin(at);
+    }
     let contacts = engines.call(0, CONN, "contacts.list", json!({})).unwrap();
     assert_eq!(contacts["reach"], json!([]));
     let set = json!({"subject": {"person": "alice"}, "ask": "no"});

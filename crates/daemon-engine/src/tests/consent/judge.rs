@@ -145,7 +145,9 @@ fn the_judge_sees_a_request_only_after_consent_and_never_own_mail() {
 fn judge_runs_four_checks_at_once_and_delivers_a_burst_in_order() {
     let mut fixture = ConsentFixture::judged(BOB, enforcing());
     let texts: Vec<String> = (0..25).map(|n| n.to_string()).collect();
-    texts.iter().for_each(|text| _ = fixture.writes(text));
+    for text in &texts {
+        fixture.writes(text);
+    }
     assert_eq!(fixture.running(BOB), ["0", "1", "2", "3"]);
     while let Some(last) = fixture.running(BOB).last().map(|text| text.to_string()) {
         assert!(fixture.texts().is_empty() && fixture.running(BOB).len() <= 4);
@@ -184,7 +186,9 @@ fn redactions_reach_neither_a_message_nor_a_task_on_either_side() {
     for at in [ALICE, BOB] {
         for (kind, verdict) in [("message", "redact"), ("task", "redact"), ("message", "pass")] {
             let mut fixture = ConsentFixture::judged(at, enforcing());
-            ["first", text].iter().for_each(|text| _ = fixture.begins(text, kind));
+            for text in &["first", text] {
+                fixture.begins(text, kind);
+            }
             fixture.engines.advance(1_000);
 
             let answer = json!({"verdict": verdict, "redactions": overlapping});
@@ -266,7 +270,9 @@ fn without_a_command_a_warning_holds_incoming_mail_and_refuses_outgoing_mail() {
 #[test]
 fn a_restart_asks_again_and_turning_the_judge_off_releases_the_mail() {
     let mut fixture = ConsentFixture::judged(BOB, enforcing());
-    ["one", "two"].iter().for_each(|text| _ = fixture.writes(text));
+    for text in &["one", "two"] {
+        fixture.writes(text);
+    }
     fixture.set_judge(BOB, json!({"judge": enforcing()}));
     fixture.decides(BOB, "one", "pass");
     assert_eq!(fixture.texts(), ["one"]);

@@ -66,14 +66,16 @@ fn directory_mail_is_hybrid_from_the_first_key_and_after_a_rotation() {
 #[test]
 fn withheld_or_altered_companion_stops_all_mail_until_it_is_supplied() {
     fn alter(frame: &mut Value, member: &str, value: String) {
-        frame["xwing"]
-            .as_array_mut()
-            .into_iter()
-            .flatten()
-            .for_each(|companion| companion[member] = json!(value));
+        for companion in frame["xwing"].as_array_mut().into_iter().flatten() {
+            companion[member] = json!(value);
+        }
     }
     let lies: [fn(&mut Value); 3] = [
-        |frame| frame["xwing"].as_array_mut().into_iter().for_each(Vec::clear),
+        |frame| {
+            if let Some(keys) = frame["xwing"].as_array_mut() {
+                keys.clear();
+            }
+        },
         |frame| alter(frame, "mlkem", messaging_core::b64::encode(&[0; 1_184])),
         |frame| alter(frame, "sig", "broken".to_owned()),
     ];
@@ -144,7 +146,11 @@ fn grant_sync_waits_for_a_missing_companion() {
     let [desk, colleague] = [1, 2];
     set_relay(
         &mut engines,
-        Some(|frame| frame["xwing"].as_array_mut().into_iter().for_each(Vec::clear)),
+        Some(|frame| {
+            if let Some(keys) = frame["xwing"].as_array_mut() {
+                keys.clear();
+            }
+        }),
     );
     rotate(&mut engines, json!({})).unwrap();
     take_seals(&mut engines);

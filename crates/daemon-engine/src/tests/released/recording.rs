@@ -125,7 +125,9 @@ pub(super) fn contains(new: &Value, old: &Value, path: &str) {
         }
         (Value::Array(new), Value::Array(old)) => {
             assert_eq!(new.len(), old.len(), "{path}");
-            new.iter().zip(old).for_each(|(new, old)| contains(new, old, path));
+            for (new, old) in new.iter().zip(old) {
+                contains(new, old, path);
+            }
         }
         _ => assert_eq!(new, old, "{path}"),
     }

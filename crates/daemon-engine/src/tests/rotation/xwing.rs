@@ -61,7 +61,9 @@ impl XWingRotationFixture {
         }
 
         self.engines.relay.roster.apply(&entry, None).unwrap();
-        (0..2).for_each(|at| self.engines.cut(at));
+        for at in 0..2 {
+            self.engines.cut(at);
+        }
         self.engines.advance(60_000);
     }
 

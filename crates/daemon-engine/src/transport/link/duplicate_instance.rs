@@ -107,7 +107,9 @@ mod tests {
     #[test]
     fn duplicate_instance_flag_lasts_two_hours_after_the_last_sighting() {
         let mut twin = DuplicateInstanceDetector::default();
-        (0..3).for_each(|n| _ = twin.record_link_replaced(minutes(n), Ms(n)));
+        for n in 0..3 {
+            twin.record_link_replaced(minutes(n), Ms(n));
+        }
         assert!(twin.record_link_replaced(minutes(40), Ms(9)), "one is enough now");
         assert!(twin.is_active(minutes(159)));
         assert!(!twin.is_active(minutes(160)));

@@ -56,7 +56,10 @@ pub(super) fn reseal_misdated(
         }
         next_timestamp = next_timestamp.plus(1);
     }
-    chat_times.iter().try_for_each(|(id, at)| lines::set_time(cx.tx, id, *at))
+    for (id, at) in &chat_times {
+        lines::set_time(cx.tx, id, *at)?;
+    }
+    Ok(())
 }
 
 /// Returns a row's new time: `at`, unless an earlier update of its task left while the clock was

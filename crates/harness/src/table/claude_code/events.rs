@@ -105,7 +105,9 @@ pub(in crate::table) fn read(
         ClaudeStreamEvent::System { .. } => {}
         ClaudeStreamEvent::Result { result, errors, usage, model_usage, total_cost_usd } => {
             result.inspect(|text| transcript.set_answer(text));
-            errors.iter().for_each(|message| transcript.record_error(message));
+            for message in &errors {
+                transcript.record_error(message);
+            }
             let mut usages: Vec<_> = model_usage.into_values().collect();
             if usages.is_empty() {
                 usages.extend(usage);

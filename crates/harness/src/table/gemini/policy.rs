@@ -25,9 +25,10 @@ pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<String>
         .map_err(|error| format!("{} cannot be written: {error}", our_policy_path.display()))?;
 
     let mut options = run.extra.iter().filter_map(|argument| argument.to_str()?.split('=').next());
-    let mut paths = match options.any(|option| option == "--policy") {
-        true => Vec::new(),
-        false => user_policy_paths(run)?,
+    let mut paths = if options.any(|option| option == "--policy") {
+        Vec::new()
+    } else {
+        user_policy_paths(run)?
     };
     paths.push(our_policy_path);
 

@@ -193,7 +193,9 @@ fn peek_is_open_to_each_endpoint_in_scope_with_tools_and_a_rate() {
         ("user", &[]),
         ("assistant", &["Edit"]),
     ] {
-        tools.iter().for_each(|tool| _ = hook.call("event", json!({"kind": "tool", "tool": tool})));
+        for tool in tools {
+            hook.call("event", json!({"kind": "tool", "tool": tool}));
+        }
         hook.call("peek_turn", json!({"role": role, "text": "Words."}));
     }
     hook.call("event", json!({"kind": "tool", "tool": "Grep"}));

@@ -51,7 +51,9 @@ fn a_server_starts_after_a_crash_although_another_process_has_its_id() {
         ("1:9999999999".to_owned(), &[&shared, &own]),
     ] {
         server.process.kill().unwrap();
-        files.iter().for_each(|file| fs::write(file, &line).unwrap());
+        for file in files {
+            fs::write(file, &line).unwrap();
+        }
         server = ScpTestServer::start(&alice, "kyora-relay/1");
         server.hello(json!({"human": true}));
     }

@@ -25,7 +25,9 @@ fn hooks_run_only_after_a_yes() {
     let shop = WorktreeE2eFixture::new();
     let hooks = "pre-commit prepare-commit-msg commit-msg post-commit post-merge post-checkout \
                  post-index-change reference-transaction";
-    hooks.split(' ').for_each(|hook| shop.hook(hook, "touch ~/ran"));
+    for hook in hooks.split(' ') {
+        shop.hook(hook, "touch ~/ran");
+    }
     for (round, flags) in ["", " --no-verify", " --no-verify --yes"].into_iter().enumerate() {
         shop.work("w", &format!("echo {round} > a"));
         let ran = shop.workers(&format!("merge w{flags}"));

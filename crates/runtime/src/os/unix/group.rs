@@ -105,9 +105,10 @@ impl ProcessGroup {
                 || (entry.process.start >= keeper.start
                     && SystemProcessTable.environment(entry.process.pid).contains(&marker_variable))
         };
-        match self.adopts {
-            true => descendants(keeper, is_root),
-            false => with_sessions(keeper, is_root, &mut BTreeSet::new()),
+        if self.adopts {
+            descendants(keeper, is_root)
+        } else {
+            with_sessions(keeper, is_root, &mut BTreeSet::new())
         }
     }
 }
@@ -287,9 +288,10 @@ mod tests {
     #[test]
     fn a_session_with_an_older_process_or_the_caller_is_not_a_groups_own() {
         // macOS has Perl, but no `setsid`.
-        let (program, arguments) = match cfg!(target_os = "linux") {
-            true => ("setsid", ["sh", "-c", "exec >&-; read line"]),
-            false => ("perl", ["-MPOSIX", "-e", "setsid; close STDOUT; <STDIN>"]),
+        let (program, arguments) = if cfg!(target_os = "linux") {
+            ("setsid", ["sh", "-c", "exec >&-; read line"])
+        } else {
+            ("perl", ["-MPOSIX", "-e", "setsid; close STDOUT; <STDIN>"])
         };
         let mut command = Command::new(program);
         command.args(arguments);

@@ -207,7 +207,9 @@ impl SimScenario {
         }
 
         let machines = self.machines(&self.chain());
-        machines.values().flatten().for_each(|device| self.link_own_devices(*device));
+        for device in machines.values().flatten() {
+            self.link_own_devices(*device);
+        }
         let present: Vec<String> =
             self.persons.iter().filter(|name| machines.contains_key(*name)).cloned().collect();
         let [founder, second, rest @ ..] = &present[..] else { return };

@@ -30,7 +30,7 @@ pub(super) struct FrameFuzzClient {
     realm: Arc<dyn FuzzedRealm>,
     url: String,
     address: SocketAddr,
-    rng: SeededRandom,
+    key_rng: SeededRandom,
     rng: SimRng,
     /// The index of the next kind of frame.
     turn: usize,
@@ -53,7 +53,7 @@ impl FrameFuzzClient {
             realm,
             url: target.url.clone(),
             address: target.address,
-            rng: SeededRandom::new(seed ^ purpose),
+            key_rng: SeededRandom::new(seed ^ purpose),
             rng: SimRng::stream(seed, purpose),
             turn: kind.unwrap_or(0),
             stays: kind.is_some(),
@@ -101,7 +101,7 @@ impl FrameFuzzClient {
         socket: &mut RelayWebSocket,
         challenge: &Challenge,
     ) -> Result<(), LoadgenError> {
-        let (kind, frame) = self.realm.frame(self.who, self.turn, challenge, &mut self.rng)?;
+        let (kind, frame) = self.realm.frame(self.who, self.turn, challenge, &mut self.key_rng)?;
         self.turn += usize::from(!self.stays);
         *self.report.frames.entry(kind).or_default() += 1;
         let bent = mutate(&frame, &mut self.rng);
@@ -167,7 +167,9 @@ impl FrameFuzzClient {
         for _ in 0..=self.rng.below(4) {
             let at = first + self.rng.index(bytes.len() - first).unwrap_or(0);
             let byte = u8::try_from(self.rng.below(256)).unwrap_or(0);
-            bytes.get_mut(at).into_iter().for_each(|old| *old = byte);
+            if let Some(old) = bytes.get_mut(at) {
+                *old = byte;
+            }
         }
         socket.write_all(&bytes).await?;
         socket.shutdown().await?;

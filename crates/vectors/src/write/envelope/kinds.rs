@@ -60,7 +60,9 @@ fn both_to(
 fn messages(book: &mut VectorFileBuilder, cast: &mut EnvelopeVectorFixture) -> VectorWriteResult {
     let mut agents = |edits: &[(&str, Value)]| {
         let mut fields = cast.fields("message", Some("builder"), Some("reviewer"));
-        edits.iter().for_each(|(name, value)| fields[*name] = value.clone());
+        for (name, value) in edits {
+            fields[*name] = value.clone();
+        }
         fields
     };
     let every_part = json!([

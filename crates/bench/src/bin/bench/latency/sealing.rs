@@ -77,11 +77,12 @@ fn admit(
     }
 
     let hybrid = if rotates { 3 } else { 1 };
-    ends.into_iter().try_for_each(|ipc| {
+    for ipc in ends {
         until("the keys to be known", WAIT_TIMEOUT, || {
             Ok((connected(ipc)?["encryption"]["postQuantum"] == hybrid).then_some(()))
-        })
-    })
+        })?;
+    }
+    Ok(())
 }
 
 /// Returns a daemon's status once it is connected.

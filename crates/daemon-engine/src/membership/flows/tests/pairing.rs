@@ -331,11 +331,15 @@ fn a_machine_that_dies_while_its_keys_are_made_or_dropped_has_them_whole_or_not_
         let (mut engines, at) = team_and_newcomer();
         let params = pairing_to(&engines);
         engines.begin(at, CONN, "team.pair", params);
-        (0..steps).for_each(|_| _ = engines.step());
+        for _ in 0..steps {
+            engines.step();
+        }
         restart(&mut engines, at);
         let card = pair(&mut engines, at).unwrap();
         engines.begin(at, CONN, "team.pairCancel", json!({}));
-        (0..steps).for_each(|_| _ = engines.step());
+        for _ in 0..steps {
+            engines.step();
+        }
         restart(&mut engines, at);
         match cancel(&mut engines, at).unwrap()["cancelled"].as_bool() {
             Some(true) => assert!(steps < 2),

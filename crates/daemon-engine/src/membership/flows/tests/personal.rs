@@ -33,7 +33,9 @@ fn a_crash_at_any_step_of_creation_keeps_the_first_keys() {
     for steps in 0..4 {
         let mut engines = founder();
         engines.begin(0, CONN, "team.createPersonal", names());
-        (0..steps).for_each(|_| _ = engines.step());
+        for _ in 0..steps {
+            engines.step();
+        }
         let written = engines.daemons[0].has_keys.then(|| engines.machine(0));
         restart(&mut engines, 0);
         if binding(&engines, 0) == MemberStatus::Outside {
@@ -49,7 +51,9 @@ fn a_move_can_be_repeated_after_a_crash_at_any_step() {
     for steps in 0..16 {
         let mut engines = personal();
         engines.begin(0, CONN, "team.setRelay", json!({"relay": URL}));
-        (0..steps).for_each(|_| _ = engines.step());
+        for _ in 0..steps {
+            engines.step();
+        }
         restart(&mut engines, 0);
         engines.call(0, CONN, "team.setRelay", json!({"relay": URL})).unwrap();
         engines.advance(2_000);

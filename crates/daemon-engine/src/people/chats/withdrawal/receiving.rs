@@ -92,10 +92,10 @@ fn remove_chat_message(
         }
         Some(row) if withdrawn_at.since(row.filed_at) > WINDOW_MS => return Ok(Err(Code::Expired)),
         Some(_) => {
-            return rows
-                .iter()
-                .try_for_each(|row| replace_with_note(engine, cx, row, sender))
-                .map(Ok);
+            for row in &rows {
+                replace_with_note(engine, cx, row, sender)?;
+            }
+            return Ok(Ok(()));
         }
         None if tombstones::get(cx.tx, &id, author)?.is_some() => return Ok(Ok(())),
         None => {}

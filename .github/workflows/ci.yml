@@ -51,4 +51,7 @@ jobs:
       - name: Install the toolchain of rust-toolchain.toml
         run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2
+        with:
+          # Both runners are Darwin on arm64, and one must not load the other's macro libraries.
+          key: ${{ matrix.runner }}
       - run: cargo test --locked --workspace --no-fail-fast

@@ -207,7 +207,10 @@ impl WhySearch {
         };
 
         let removed = catalog.remove_unless(may_search);
-        let has_skipped = removed.iter().any(|saved| saved.folder.starts_with(repository.root()));
+        let has_skipped = removed.iter().any(|saved| {
+            // A colleague's task usually ran in a worktree, outside this folder.
+            saved.folder.starts_with(repository.root()) || skipped.contains(&saved.id)
+        });
         (catalog, has_skipped)
     }
 

@@ -292,8 +292,14 @@ fn check_relay(
             Some(route) => format!("--rendezvous {}", route.rendezvous),
             None => format!("--address {url}"),
         };
+        // The old relay holds its port until the daemon stops.
+        let restart = if overview.status.hosts_relay.is_some() {
+            "`messaging daemon restart` and then "
+        } else {
+            ""
+        };
         let remedy = format!(
-            "run `messaging team host {option}`, and send the members the line that it prints."
+            "run {restart}`messaging team host {option}`, and send the members the line that it prints."
         );
         let message = "this computer has hosted the team's relay, but that relay's files are gone";
         return DoctorCheck::fail("relay", message, remedy).with_code("host_folder_lost");

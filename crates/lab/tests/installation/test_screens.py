@@ -9,7 +9,7 @@ from support.harnesses import ClaudeCode, Codex
 from support.lab import Person, Window, until
 from support.why import shell
 
-PROMPT = re.compile(r"(\[y/N\]|\[[a-z/]+/N\]|^>)\s*$", re.MULTILINE)
+PROMPT = re.compile(r"(\[y/N\]|\[[a-z/]+/N\]|\]:|^>)\s*$", re.MULTILINE)
 
 
 def draw(person, columns, command, ticket=None):
@@ -23,8 +23,7 @@ def draw(person, columns, command, ticket=None):
         window.keys("Enter")
     assert until(lambda: PROMPT.search(window.screen.rstrip()) or "ENDED" in window.screen), window.screen
     rows = window.screen.rstrip().splitlines()
-    window.keys("C-c")
-    assert window.shows("ENDED")
+    person.lab.tmux("kill-session", "-t", window.name)
     return rows
 
 

@@ -310,6 +310,9 @@ def test_a_hosts_doctor_names_the_command_that_rebuilds_its_deleted_relay(lab, i
     shutil.rmtree(ann.home / ".messaging/relay")
     if is_restarted:
         ann.cli("daemon", "restart")
+    else:
+        assert until(lambda: "host_folder_lost" in failing(ann))
+        ann.cli(*advice(ann, "daemon restart"))
     assert "ask its host" not in ann.run("doctor").stdout
 
     line = ann.cli(*advice(ann, "team host --address"), "--yes")["command"]
@@ -350,5 +353,8 @@ def test_a_second_computer_follows_its_owner_into_another_team(lab):
             window.screen
         )
         window.keys("-l", "y\n")
+        if computer is desk:
+            assert window.shows("Optional: Let laptop", 60), window.screen
+            window.keys("Enter")
         assert window.shows("ENDED", 60), window.screen
     assert until(lambda: len(ann.cli("team", "list")["members"]) == 3)

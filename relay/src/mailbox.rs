@@ -3,7 +3,8 @@
 //!
 //! The engine limits the queue's size: it counts every byte added, learns of every byte written
 //! through [`SocketWriteProgress`], and terminates a connection that exceeds its budget. The owner writes
-//! small amounts to the socket itself, which is faster than waking the task (decision 0051).
+//! small amounts to the socket itself, which is faster than waking the task. It leaves larger ones to the task,
+//! because there is only one engine thread.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};

@@ -92,7 +92,7 @@ pub fn wall() -> Ms {
 }
 
 /// Returns the offset in ms that a debug build adds to the wall clock, so that end-to-end tests can
-/// skip days. Release builds have no offset.
+/// skip days. Release builds have no offset. A daemon that is days ahead of its relay cannot send.
 #[cfg(debug_assertions)]
 fn ahead() -> u64 {
     static AHEAD: std::sync::OnceLock<u64> = std::sync::OnceLock::new();

@@ -1,5 +1,17 @@
-//! Decides who may read what. Nothing is sealed, stored or given out without a [`Permit`].
+//! Decides who may read each message, and issues the [`Permit`] that is needed to send, store or show it.
 //! Spec: §6.9 "Enforcement", §8.3, §11 "Workers", "Offers", "Shares"
+//!
+//! In these modules, *the person* is the owner of this device, and *mail* is a message or a task for a session, as
+//! opposed to a chat message. Delivered mail has a consent class: own, trusted or guarded. An agent works on guarded
+//! mail under the guard, which checks its tool calls.
+//!
+//! For example, Ada asks Bob's agent `shop` a question. Bob has given her no permission, so the question waits until he
+//! runs `messaging allow`. It then enters the inbox of `shop` as guarded mail. The rules run again when `shop` reads
+//! the question, when it answers, and when the answer leaves the outbox. If Bob blocks Ada in between, the next step is
+//! refused.
+//!
+//! Bob's approval covers that one question, in the conversation that is open in `shop`, and a limited number of Ada's
+//! replies to the answer. `store::request_approvals` gives the limits, and lists what ends an approval.
 //!
 //! A [`Flow`] describes one step of a message, and [`decide`] applies the rules to it:
 //!
@@ -11,8 +23,8 @@
 //! | giving stored mail to an agent, or to a share's run | [`reading`] |
 //! | starting a worker for an offer's task | [`offered`] |
 //!
-//! Mail's steps all start from [`sender_access`]. The other modules hold the rules that several steps share. The
-//! simulator's scenarios `access` and `stories` compare all of this with the manual.
+//! Storing and reading mail both start from [`sender_access`]. The other modules hold the rules that several steps
+//! share. The simulator's scenarios `access` and `stories` compare all of this with the manual.
 
 mod agent_list;
 pub(crate) mod chats;
@@ -39,7 +51,8 @@ use crate::turn::ctx::TurnContext;
 
 /// Proof that the rules allow a message to reach a reader. `T` holds both.
 ///
-/// A permit borrows the turn, so the engine cannot keep one: a queue has to ask again when it acts.
+/// A permit borrows the engine's turn (the handling of one input), so it cannot be kept for later. Code that queues a
+/// message has to ask again when it acts, because the rules may have changed.
 pub(crate) struct Permit<'turn, T> {
     allowed: T,
     turn: PhantomData<&'turn ()>,
@@ -65,11 +78,11 @@ impl<T> Deref for Permit<'_, T> {
     }
 }
 
-/// One step of a message towards a reader. Only this module adds them.
+/// One step of a message towards a reader, such as entering an inbox. Only `access` implements this trait.
 pub(crate) trait Flow {
-    /// What its permit holds.
+    /// The value that the permit holds if the step is allowed.
     type Allowed;
-    /// Why there is no permit.
+    /// The reason why the step is not allowed.
     type Denied;
 
     fn check(self, rules: &AccessRules<'_>) -> AccessResult<Self::Allowed, Self::Denied>;

@@ -1,4 +1,4 @@
-//! Applies a person's list of agents.
+//! Limits another person to the agents listed for them, as in `messaging grant set ada --agents shop`.
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::{PersonId, SessionName};
@@ -33,7 +33,8 @@ impl AccessRules<'_> {
             return Ok(admits(session));
         }
 
-        // An agent chooses the names below it, so a listed name counts only below listed agents.
+        // An agent can give any name to a session that it starts. A listed name therefore counts only if the session's
+        // ancestors, and the agents that chose its name, are listed too.
         for ancestor in lineage::ancestors(self.view, session.id)? {
             if !sessions::get(self.view, ancestor)?.as_ref().is_some_and(admits) {
                 return Ok(false);
@@ -43,7 +44,7 @@ impl AccessRules<'_> {
         Ok(admits(session) && choosers.iter().all(|name| list.admits(name, direction, is_answer)))
     }
 
-    /// Whether a session is on the list of a sender, and of everybody on whose behalf they ask.
+    /// Whether the sender may reach a session, and so may everybody on whose behalf they ask (`chain`).
     pub(super) fn lists_admit_mail(
         &self,
         sender: &PersonId,
@@ -63,7 +64,8 @@ impl AccessRules<'_> {
         Ok(true)
     }
 
-    /// Whether a sender may learn that no session has a name.
+    /// Whether the sender may be told that no session is called `name`. A name outside their list is refused whether or
+    /// not it exists, so that they cannot probe for agents.
     pub(super) fn lists_admit_name(
         &self,
         sender: &PersonId,

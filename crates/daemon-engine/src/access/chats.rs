@@ -15,7 +15,7 @@ use crate::store::{channel_removals, channels};
 /// A message on its way into one of the person's chats.
 pub(crate) struct StoringChatMessage {
     pub(crate) row: ChatMessageRow,
-    /// Whether this device is catching up.
+    /// Whether the message is part of a backlog that this device is fetching from the relay.
     pub(crate) is_backlog: bool,
 }
 
@@ -34,7 +34,7 @@ impl Flow for StoringChatMessage {
                 Err(Code::Forbidden)
             });
         }
-        // This daemon writes each note itself.
+        // This daemon wrote the message or note itself, so it needs no consent.
         if row.notice || rules.is_this_device(&row.device) {
             return Ok(Ok(row));
         }
@@ -54,7 +54,8 @@ impl Flow for StoringChatMessage {
     }
 }
 
-/// Whether a former member wrote a post before their removal. They choose its time, so this counts only in a backlog.
+/// Whether a former member wrote a post before their removal. The author can backdate a post, so the time is believed
+/// only in a backlog.
 fn predates_removal(
     rules: &AccessRules<'_>,
     channel: &Ulid,
@@ -65,7 +66,8 @@ fn predates_removal(
 }
 
 impl Permit<'_, ChatMessageRow> {
-    /// Turns the message into a note, which then stands only where its author may write.
+    /// Turns the message into a note from the daemon. Reusing the permit keeps the note out of chats in which the
+    /// message's author may not write.
     pub(crate) fn mark_as_note(&mut self) {
         self.allowed.notice = true;
     }

@@ -35,14 +35,15 @@ pub(crate) struct ArrivingMail<'a> {
     pub(crate) basis: ArrivalBasis,
 }
 
-/// The ground on which mail asks to enter.
+/// Why the mail is being checked now.
 #[derive(Clone, Copy)]
 pub(crate) enum ArrivalBasis {
     /// It has just arrived.
     New,
-    /// It has waited with this class, and the person or the judge has passed it.
+    /// It was held, and the person or the judge has released it. If `class` is guarded, the mail stays guarded even if
+    /// its sender is trusted by now.
     Released { class: ConsentClass, was_judged: bool },
-    /// The person answers it, and no model gets it.
+    /// The person answers it with `messaging answer`, so no agent reads it.
     Answered,
 }
 
@@ -50,7 +51,7 @@ pub(crate) enum ArrivalBasis {
 pub(crate) enum ArrivalDenial {
     Refused(Code),
     NeedsApproval(SessionRow),
-    /// It has passed consent with this class.
+    /// Consent allows it with this class, but the judge has to review it first.
     NeedsJudge(SessionRow, ConsentClass),
 }
 
@@ -135,7 +136,8 @@ impl Flow for ArrivingMail<'_> {
 }
 
 impl ArrivingMail<'_> {
-    /// Describes another person's plain mail, if it is a reply.
+    /// Returns the facts that the reply rules need, if another person replies to a message of this session. Returns
+    /// `None` for mail that belongs to a task.
     fn as_reply(
         &self,
         rules: &AccessRules<'_>,
@@ -157,7 +159,8 @@ impl ArrivingMail<'_> {
         let needs_turn = if is_awaited {
             !guard::was_sent_unguarded(rules.view, &answered.id)? && !is_automatic
         } else {
-            // A person who replies to an agent's answer wants another, although older versions do not say so.
+            // A reply typed in a terminal to an agent's answer counts as a question, even if the sender's version does
+            // not mark it as one.
             answered.reply_to.is_some()
                 && answered.to_agent.as_ref() == Some(mail.from)
                 && rules.is_terminal(&sender.device, mail.from)?
@@ -196,9 +199,10 @@ impl ArrivingMail<'_> {
             access if is_approved || access == SenderAccess::Own => {
                 return Ok(Ok(access.class()));
             }
-            // The share's list takes the place of the approval.
+            // A share needs no approval, because `recipient_refusal` checks its list of askers.
             _ if session.is_some_and(SessionRow::is_share) => Some(ConsentClass::Guarded),
-            // No window has seen the answer of a share or of a fresh conversation.
+            // The answer came from a share, a fresh conversation or the person. The open agent has not seen it, so a
+            // reply to it needs approval.
             _ if mail.reply_to().map_or(Ok(false), |id| shares::is_answer(rules.view, &id))? => {
                 None
             }
@@ -228,13 +232,14 @@ fn recipient_refusal(
     let is_request = mail.payload.kind == MessageKind::Task;
     let has_task = mail.payload.message.task_id.is_some();
     let is_reply = rules.answered_message(mail.reply_to(), session, &sender.machine)?.is_some();
-    // A follow-up may answer the question of a task that has begun.
+    // A task's follow-up counts as an answer, because the agent may have asked for input.
     let is_answer = !is_request && (has_task || is_reply);
     if !rules.lists_admit_mail(&sender.person, &chain_persons(mail.payload), session, is_answer)? {
         return Ok(Some(Code::Refused));
     }
 
-    // Only a renewal is dated, and an agent may have taken the mailbox's name.
+    // Only mail that was sent again after it expired has `at`. It is meant for the person's mailbox, and must not reach
+    // an agent that has taken that name.
     if mail.raw.get("at").is_some() && !session.is_cli() {
         return Ok(Some(Code::Expired));
     }
@@ -264,7 +269,7 @@ fn recipient_refusal(
 }
 
 impl Permit<'_, AdmittedMail> {
-    /// Stores the mail where its agent cannot read it.
+    /// Redirects the mail to `holder`, a session that its agent cannot read.
     pub(crate) fn withhold_in(&mut self, holder: SessionRow) {
         self.allowed.session = holder;
     }

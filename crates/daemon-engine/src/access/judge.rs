@@ -19,8 +19,8 @@ pub(crate) fn judge_for_person<'e>(
     rules.own_person().is_some_and(|own| own != person).then_some(judge)
 }
 
-/// Returns the judge, if it reviews this mail. Of the person's own mail it reads only that between
-/// two agents.
+/// Returns the judge, if it reviews this mail. The person's own mail is reviewed only between two agents, and only if
+/// `reviews_own` is set.
 pub(crate) fn judge_for_mail<'e>(
     rules: &AccessRules<'e>,
 
@@ -35,7 +35,8 @@ pub(crate) fn judge_for_mail<'e>(
         return Ok(None);
     };
 
-    // A guest's mail must not wait: only its live session shows that a stranger wrote it.
+    // A guest does not count as an agent, so its mail is never held here. If the guest's session ended meanwhile,
+    // nothing would show that a stranger wrote the mail.
     let is_agent = |name| {
         sessions::by_name(rules.view, name)
             .map(|row| row.is_some_and(|row| row.kind().is_persons_agent()))

@@ -57,7 +57,8 @@ pub(crate) enum OfferTaskDenial {
     Reject(&'static str),
 }
 
-/// A held task that the person wants to allow. Only one for an offer can be denied, with a sentence for them.
+/// A held task that the person wants to allow. The check fails only for a task to an offer, and returns the explanation
+/// to show to the person.
 pub(crate) struct AllowedTask<'a> {
     pub(crate) row: &'a HeldRequestRow,
     pub(crate) answer: Answer,
@@ -140,8 +141,8 @@ impl Flow for AllowedTask<'_> {
 
 /// Decides on a new task of a person who is not trusted. Returns its class, or `None` if the person must decide.
 ///
-/// The person is asked only if their yes would start a worker. Any other task of a listed device enters
-/// the queue, which rejects it with the reason.
+/// The person is asked only if an approval would start a worker. Any other task from a listed device enters the offer's
+/// queue, which rejects it and tells the sender why.
 pub(super) fn untrusted_task_class(
     rules: &AccessRules<'_>,
     device: &MachineId,
@@ -208,8 +209,9 @@ impl<'a> OfferRequest<'a> {
         }
         let Some(sender) = realm.device(self.device) else { return reject(UNLISTED) };
 
-        // The text becomes a prompt, outside any fence. So without trust, the person must have read
-        // all of it, and the worker must stay out of their checkout.
+        // The task's text becomes the worker's prompt, with no marking as untrusted. An untrusted sender therefore
+        // needs an offer that uses a worktree, a task without attachments (so that the person has read all of it), and
+        // an approval given since the offer's settings last changed.
         let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
         let is_allowed = match rules.consent(&sender.person, &Arrived::Ask { chain: &chain })? {
             Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. } => true,
@@ -222,7 +224,8 @@ impl<'a> OfferRequest<'a> {
             return reject(NOT_ON_AGENT_LIST);
         }
 
-        // The mailbox must be older than the request, or an agent may have had its name then.
+        // The terminal's session must be older than the request. Otherwise an agent with the same name may have sent
+        // it.
         let is_from_terminal = |known: &ListedSession| {
             known.is_terminal && matches!(grants, [only] if known.since <= only.ts)
         };

@@ -54,7 +54,7 @@ pub(crate) enum MailPurpose {
     Message,
     TaskRequest,
     FollowUp,
-    /// The daemon says that no answer will come. Another person gets only fixed words.
+    /// A notice from the daemon, for example that no answer will come. Another person gets only fixed text.
     Automatic,
 }
 
@@ -74,7 +74,7 @@ impl<'a> Flow for Sealing<'a> {
 }
 
 impl<'turn, 'a> Permit<'turn, UnsealedEnvelope<'a>> {
-    /// Permits what any current device may get: a receipt, a card, a change of a channel or of a
+    /// Permits protocol traffic, which any current device may receive: a receipt, a card, a change of a channel or of a
     /// task's state, or a signal between the person's own devices.
     pub(crate) fn for_protocol(
         cx: &TurnContext<'turn, '_>,
@@ -132,7 +132,8 @@ fn check_queued(rules: &AccessRules<'_>, row: &OutboxRow) -> CallResult<()> {
 
 /// Checks that mail which was written earlier may still be sent.
 pub(crate) fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<()> {
-    // A task's updates have no session. A block withdraws those itself, and sends the bare state instead.
+    // A task's updates have no session, and pass here. Blocking a person withdraws those updates separately, and sends
+    // only the task's state instead.
     let Some(from) = sent.session.map(|id| sessions::get(rules.view, id)).transpose()?.flatten()
     else {
         return Ok(());
@@ -144,7 +145,7 @@ pub(crate) fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<
         .flatten();
     let purpose = match task {
         Some(task) if task.request_id == sent.id => MailPurpose::TaskRequest,
-        // It would reveal text about a request that never left.
+        // The task's request was never allowed to leave, and a follow-up could reveal what it said.
         Some(task)
             if task.delivery.is_some_and(|delivery| delivery.code == Some(Code::Forbidden)) =>
         {
@@ -197,13 +198,13 @@ fn check_mail(
     {
         check_answerable(item)?;
     }
-    // Only the person may still write to somebody whom they have blocked, and only something new.
+    // Agents cannot write to a blocked person. The person can send them a new message, but not a reply.
     if !from.is_cli() || answered.is_some() {
         check_unblocked(rules, &to.person)?;
     }
 
     match from.kind() {
-        // An ended session without a policy sends the person's own answer.
+        // A share session without a policy carries an answer that the person wrote, so no list of askers applies.
         SessionKind::Share if shares::policy(rules.view, from.id)?.is_some() => {
             return require(rules.share_serves(from, &to.person)?);
         }
@@ -232,7 +233,8 @@ pub(crate) fn check_guarded_mail(
     to: &EnvelopeRecipient,
     purpose: MailPurpose,
 ) -> CallResult<()> {
-    // It could only reach a mailbox, whose refusal would look like news from the person's own side.
+    // Such a task could only reach the person's mailbox, which refuses tasks. The agent would then be shown that
+    // refusal as if it came from its own person.
     if purpose == MailPurpose::TaskRequest && rules.is_own(&to.person) {
         return Err(CallError::with_reason(Code::Refused, Reason::NoTasks));
     }
@@ -255,8 +257,8 @@ pub(crate) fn check_answerable(item: &InboxRow) -> CallResult<()> {
     }
 }
 
-/// Checks the scope of the sender, and of a local recipient. A reply to mail that was `received_at`
-/// passes, unless one of the two names has a new holder.
+/// Checks the scopes of the sender and of a local recipient. A reply skips the check, unless either name has passed to
+/// another agent since the original message arrived at `received_at`.
 fn check_scopes(
     rules: &AccessRules<'_>,
     from: &SessionRow,
@@ -271,7 +273,7 @@ fn check_scopes(
             Some(Some(local)) => lineage::held_name_at(view, local, at)?,
             _ => true,
         };
-        // A worker's inbox has only its own mail, also that of its earlier runs.
+        // A worker's inbox holds only mail for that worker, including its earlier runs, so its name needs no check.
         if is_same_recipient && (from.tree.is_worker || lineage::held_name_at(view, from, at)?) {
             return Ok(());
         }
@@ -297,7 +299,7 @@ fn check_chat(
     let direct_to = match room {
         RoomKey::Dm(person) => Some(person),
         RoomKey::Channel(id) => {
-            // The last posts of somebody who has left the channel still go out.
+            // Only the recipient has to be a member, so posts that were queued before their author left still go out.
             require(channels::get(rules.view, id)?.is_none_or(|channel| channel.record.has(to)))?;
             None
         }

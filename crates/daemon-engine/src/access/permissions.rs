@@ -28,7 +28,7 @@ impl AccessRules<'_> {
         Ok(decide(what, &Sender { relation, policy, person: from.as_str(), receiver }))
     }
 
-    /// A device without a person takes everybody for a stranger.
+    /// Returns a person's relation and permissions. If this device is not a current member, everybody is a stranger.
     pub(super) fn policy_for(
         &self,
         person: &PersonId,
@@ -42,7 +42,7 @@ impl AccessRules<'_> {
         }
     }
 
-    /// Returns the current trust class of a person's own messages.
+    /// Returns the consent class that a person's messages get now, unless they pass on somebody else's request.
     pub(crate) fn class_of(&self, person: &PersonId) -> Result<ConsentClass, StoreError> {
         Ok(match self.consent(person, &Arrived::Answer { chain: &[] })? {
             Decision::Deliver { class, .. } => class,
@@ -54,12 +54,12 @@ impl AccessRules<'_> {
         Ok(self.policy_for(person)?.1.chat == EffectiveChat::Blocked)
     }
 
-    /// Whether the person's chat is muted. Nothing that a muted person sends wakes an agent.
+    /// Whether `person` is muted. Nothing that a muted person sends wakes an agent.
     pub(crate) fn is_muted(&self, person: &PersonId) -> Result<bool, StoreError> {
         Ok(self.policy_for(person)?.1.chat == EffectiveChat::Muted)
     }
 
-    /// Whether the person exchanges their chats with a device.
+    /// Whether this device syncs chat history with `device`.
     pub(super) fn is_linked(&self, device: &MachineId) -> Result<bool, StoreError> {
         Ok(history_links::linked(self.view)?.contains(device))
     }

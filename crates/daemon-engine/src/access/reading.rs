@@ -1,5 +1,8 @@
-//! Decides whether a session may have the text of an item in its inbox. The rules may have changed since it arrived.
+//! Decides whether a session may read an item in its inbox, under the rules that apply now.
 //! Spec: §6.9 "Enforcement", §11 "Shares"
+//!
+//! The sender may have lost a permission since the item arrived. This module only decides, and `agents::withholding`
+//! updates the item to match.
 
 use std::marker::PhantomData;
 
@@ -42,7 +45,8 @@ impl<'a> Flow for ReadingItem<'a> {
                     && rules.share_serves(&session, &item.from_person)?
             }
             SessionKind::Agent | SessionKind::Worker | SessionKind::Offer | SessionKind::Guest => {
-                // `agents::withholding` writes a loss down in the same turn. This holds even if that write fails.
+                // `agents::withholding` normally updates an item as soon as its rights change. Checking here too keeps
+                // the item from the agent if that write fails.
                 matches!(item.stage, Stage::Read | Stage::Rejected)
                     || rules.rights_of(item, &session)? == ItemRights::UNCHANGED
                     || was_taken_up(rules.view, item, &session)?
@@ -56,14 +60,15 @@ impl<'a> Flow for ReadingItem<'a> {
     }
 }
 
-/// What an unfinished item may have now.
+/// What the current rules allow for an item that its agent has not finished with.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ItemRights {
+    /// The agent may read it, though it may become guarded or lose its approval.
     Readable {
         loses_trust: bool,
         loses_approval: bool,
     },
-    /// It has to wait for the person.
+    /// It is kept from the agent until the person decides.
     Withheld(HoldCause),
     Refused,
 }
@@ -73,14 +78,16 @@ impl ItemRights {
 }
 
 impl AccessRules<'_> {
-    /// Returns the lesser of an item's rights at arrival and its sender's rights now, raised by its approval.
+    /// Returns what the current rules allow for a stored item. The item loses what its sender has lost since it
+    /// arrived, unless an approval or a rule for replies still covers it. A guarded item never becomes trusted.
     pub(crate) fn rights_of(
         &self,
         item: &InboxRow,
         session: &SessionRow,
     ) -> Result<ItemRights, StoreError> {
         let is_local = self.is_this_device(&item.from_device);
-        // A device that was itself removed knows nobody's rights, and stays readable.
+        // The person's own local mail needs no check. If this device was removed, it cannot tell anybody's permissions,
+        // so its mail stays readable.
         if (is_local && item.consent != Some(ConsentClass::Guarded)) || self.own_person().is_none()
         {
             return Ok(ItemRights::UNCHANGED);
@@ -140,6 +147,7 @@ impl AccessRules<'_> {
         })
     }
 
+    /// Returns the exception that still applies to a stored item, if any.
     fn exception_for(
         &self,
         item: &InboxRow,
@@ -173,7 +181,7 @@ impl AccessRules<'_> {
                     asks: item.require_reply.is_some(),
                     answered,
                 };
-                // An approval covers only the replies that it counted when they arrived.
+                // An approval covers only the replies that were counted against it on arrival, and this reply was not.
                 self.reply_right(&reply, session)?
                     .filter(|right| matches!(right, ReplyRight::Awaited | ReplyRight::Free))
                     .map(|right| right.exception())
@@ -182,7 +190,8 @@ impl AccessRules<'_> {
         })
     }
 
-    /// A bridge ends a guest's session when the person removes or blocks that contact.
+    /// Returns guarded access while the guest's session exists. A bridge ends that session when the person removes or
+    /// blocks the contact.
     fn access_of_guest(&self, item: &InboxRow) -> Result<SenderAccess, StoreError> {
         let guest = item
             .from_agent
@@ -194,13 +203,15 @@ impl AccessRules<'_> {
     }
 }
 
-/// Whether the agent has read or answered an item, or begun its task. No later rule takes that back.
+/// Whether the agent has read or answered an item, or begun its task. A permission that is lost after that no longer
+/// takes the item away.
 pub(crate) fn was_taken_up(
     view: &StoreReader<'_>,
     item: &InboxRow,
     session: &SessionRow,
 ) -> Result<bool, StoreError> {
-    // A hook fetches an item without showing it, and a closed window has forgotten it.
+    // Fetching counts as reading only in an open session without hooks. A hook can fetch an item without showing it to
+    // the model, and a closed window no longer has the text.
     let has_text = item.state.is_fetched
         && item.task_id.is_none()
         && !session.hooks
@@ -223,7 +234,7 @@ pub(crate) fn was_taken_up(
 }
 
 impl<'turn> Permit<'turn, &'turn InboxRow> {
-    /// Permits showing an item to the device's person, who may read all that it has stored.
+    /// Permits showing an item to the person, who may read everything that their device has stored.
     pub(crate) fn for_person(item: &'turn InboxRow) -> Self {
         Self { allowed: item, turn: PhantomData }
     }

@@ -1,5 +1,9 @@
-//! Says what a reply is, and which replies reach an agent without a new approval.
+//! Decides what counts as a reply, and which replies reach an agent without a new approval.
 //! Spec: §6.9 "Enforcement"
+//!
+//! If Bob's agent writes to Ada outside a guarded turn, her first five replies need no approval. These are *free
+//! replies*. If the agent wrote in a guarded turn, her replies depend on Bob's approval of the request that it was
+//! answering. Any other reply is treated as a new request.
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::task::TaskState;
@@ -19,7 +23,8 @@ use crate::store::{
     awaited, conversations, guard, inbox, kept_mail, mail_copies, reminders, shares,
 };
 
-/// How many replies to one message of an agent skip approval. All answers to one allowed request share as many.
+/// How many replies to one message of an agent need no approval. An approval for which follow-ups were not offered
+/// covers the same number in total, however many answers the agent sends.
 pub(crate) const FREE_REPLIES: u32 = 5;
 
 /// A stored message, which a later one names in its `replyTo`.
@@ -30,16 +35,19 @@ struct EarlierMessage<'a> {
     peer: &'a MachineId,
 }
 
-/// What a reply is, and where it stands among the replies to the same message.
+/// The facts about a reply that decide whether it needs approval.
 pub(crate) struct IncomingReply<'a> {
+    /// The agent's message to which it replies.
     pub(crate) answered: SentRow,
     pub(crate) from: Option<&'a SessionName>,
+    /// How many earlier replies to the same message count towards [`FREE_REPLIES`].
     pub(crate) earlier_replies: u64,
     /// Whether the agent still waits for an answer.
     pub(crate) is_awaited: bool,
+    /// Whether the reply says that a daemon wrote it.
     pub(crate) is_automatic: bool,
     pub(crate) is_text: bool,
-    /// Whether it needs a turn of the agent.
+    /// Whether it counts as a question, which the agent needs a turn to answer.
     pub(crate) asks: bool,
 }
 
@@ -61,13 +69,15 @@ impl AccessRules<'_> {
         session: &SessionRow,
         peer: &MachineId,
     ) -> Result<bool, StoreError> {
-        // Names are compared, because a window that took over has the reply but not always the question.
+        // Compare names, not session ids: a window that takes over an address gets the replies, but not always the
+        // earlier message. Mail in `kept_mail` is only a record, and gives no right to reply.
         Ok(earlier.agent == Some(&session.name)
             && earlier.peer == peer
             && !kept_mail::contains(self.view, earlier.table, earlier.id)?)
     }
 
-    /// Returns the agent's message to which mail from `peer` replies. An earlier holder of its name does not count.
+    /// Returns the agent's message to which mail from `peer` replies. A message from an earlier agent with the same
+    /// name does not count.
     pub(crate) fn answered_message(
         &self,
         reply_to: Option<Ulid>,
@@ -76,7 +86,7 @@ impl AccessRules<'_> {
     ) -> Result<Option<SentRow>, StoreError> {
         let Some(id) = reply_to else { return Ok(None) };
         let Some(row) = mail_copies::sent_to(self.view, &id, peer)? else { return Ok(None) };
-        // The person gets an answer however late it is, also in place of the agent that asked.
+        // The person's mailbox accepts an awaited answer however late it is, even if an agent asked the question.
         if session.is_cli()
             && session.name.as_str() == mailbox::NAME
             && awaited::expects_reply(self.view, &row.id)?
@@ -116,7 +126,7 @@ impl AccessRules<'_> {
         Ok(is_reply.then_some(item))
     }
 
-    /// Returns `None` for a reply that counts as a new request.
+    /// Returns why a reply needs no new approval, or `None` if it counts as a new request.
     pub(super) fn reply_right(
         &self,
         reply: &IncomingReply<'_>,
@@ -154,7 +164,8 @@ impl AccessRules<'_> {
         })
     }
 
-    /// Returns the right of a text that follows up a completed task, by replying to that task's request.
+    /// Returns a follow-up right for a text message whose `replyTo` names the request of a completed task, if the
+    /// approval of that task still has follow-ups.
     pub(super) fn follow_up_to_task(
         &self,
         reply_to: Option<Ulid>,
@@ -176,6 +187,7 @@ impl AccessRules<'_> {
         Ok(is_covered.then_some(ReplyRight::FollowUp(approval)))
     }
 
+    /// Returns how an approval covers a reply: as a follow-up that wakes the agent, as a quiet reply, or not at all.
     fn right_under_approval(
         &self,
         reply: &IncomingReply<'_>,

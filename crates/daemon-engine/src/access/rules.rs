@@ -1,4 +1,4 @@
-//! Gives the rules a read-only view of the turn.
+//! Gives the access rules a read-only view of the daemon's state.
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::{MachineId, PersonId, SessionName};

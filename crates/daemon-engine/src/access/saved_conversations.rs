@@ -1,8 +1,8 @@
 //! Decides whether an agent may be shown its person's saved conversations.
 //! Spec: §11 "Answers"
 //!
-//! A colleague must get such text only from `messaging answer`, where its owner sees what leaves. So the agent is refused
-//! whenever a colleague's words could be steering it.
+//! A colleague may get text from those conversations only through `messaging answer`, where the person sees what is
+//! sent. The agent is therefore refused whenever a colleague's message could be steering it.
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{MachineId, PersonId, Ulid};
@@ -18,6 +18,7 @@ use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::{conversations, lines, session_origins, sessions, tasks};
 
 impl AccessRules<'_> {
+    /// Returns the reason why a session may not use `messaging_why`, or `None` if it may.
     pub(crate) fn why_refusal(
         &self,
         session: &SessionRow,
@@ -47,7 +48,7 @@ impl AccessRules<'_> {
     }
 }
 
-/// Notes that an agent is shown an item, or told that it exists.
+/// Records that an agent was shown a colleague's item or told that it exists, which blocks `messaging_why`.
 pub(crate) fn record_shown_item(
     tx: &mut StoreTx<'_>,
     this_device: Option<&MachineId>,
@@ -62,7 +63,7 @@ pub(crate) fn record_shown_item(
         return Ok(());
     }
 
-    // An answer that the agent has asked for is part of the person's own work, and so marks only its turn.
+    // An answer that the agent asked for is part of the person's own work, so it blocks only the current turn.
     let is_untrusted_request = is_guarded && !item.state.is_awaited;
     conversation_purposes::apply(
         tx,
@@ -71,7 +72,7 @@ pub(crate) fn record_shown_item(
     )
 }
 
-/// Notes that an agent is shown the task or the chat message with this id, if that is another person's.
+/// Records that an agent was shown the task or chat message with this id, if another person is behind it.
 pub(crate) fn record_shown_task_or_post(
     tx: &mut StoreTx<'_>,
     own_person: Option<&PersonId>,
@@ -106,7 +107,8 @@ fn is_passed_on(
     Ok(conversation_purposes::get(view, sender.id)?.serves_colleague)
 }
 
-/// Notes for whom a new worker works.
+/// Records whether a new worker works for a colleague: it does if its parent is an offer, serves a colleague or has
+/// read a colleague's request.
 pub(crate) fn record_worker(
     tx: &mut StoreTx<'_>,
     parent: &SessionRow,

@@ -1,5 +1,7 @@
-//! Answers the one question from which arrival, reading, waking and answering start: what may this sender have now?
+//! Works out whether a sender's mail is refused, needs approval, or is delivered, and with which consent class.
 //! Spec: §6.9 "Enforcement"
+//!
+//! The checks on arrival and on reading both start here, so that they agree.
 
 use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, AskLevel, ConsentClass, Decision, EffectiveChat};
@@ -9,7 +11,7 @@ use messaging_store::StoreError;
 use super::AccessRules;
 use crate::store::exposures;
 
-/// What a sender may have of a conversation.
+/// How a sender's mail to an agent is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SenderAccess {
     Refused(Code),
@@ -19,7 +21,7 @@ pub(crate) enum SenderAccess {
     Own,
 }
 
-/// Why a message may have more than its sender's access.
+/// Why a message can be delivered even if a new request from its sender would be held or refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AccessException {
     /// The person has allowed it.
@@ -28,7 +30,7 @@ pub(crate) enum AccessException {
     AwaitedAnswer,
     /// It is one of the replies that need no approval.
     Reply,
-    /// It follows up a task that the agent has.
+    /// It is a further message in a task that the agent already has.
     TaskFollowUp,
 }
 
@@ -49,7 +51,7 @@ impl SenderAccess {
         }
     }
 
-    /// Returns the lesser of this and the class that a message had when it arrived.
+    /// Lowers the access to guarded if the message was guarded on arrival, so that later trust does not apply to it.
     pub(super) fn at_most(self, class: Option<ConsentClass>) -> Self {
         match (self, class) {
             (Self::Trusted | Self::Own, Some(ConsentClass::Guarded)) => Self::Guarded,
@@ -59,7 +61,7 @@ impl SenderAccess {
 }
 
 impl AccessRules<'_> {
-    /// Returns what a new request from `sender` may have of the agent `reader`.
+    /// Returns how a new request from `sender` to the agent `reader` is treated.
     pub(super) fn sender_access(
         &self,
         sender: &MailSender<'_>,
@@ -106,7 +108,8 @@ impl AccessRules<'_> {
             Decision::Hold => SenderAccess::NeedsApproval,
             Decision::Deliver { class: ConsentClass::Own, .. } => SenderAccess::Own,
             Decision::Deliver { class: ConsentClass::Trusted, .. } => SenderAccess::Trusted,
-            // Neither a standing permission nor a reply opens a conversation that may hold private text.
+            // After the guard has ended a turn, the conversation may hold private text. Guarded mail then needs
+            // approval, even if it is a reply or its sender has a standing permission.
             Decision::Deliver { .. } if exposures::of_agent(self.view, reader)?.is_some() => {
                 SenderAccess::NeedsApproval
             }
@@ -121,7 +124,8 @@ impl AccessRules<'_> {
             && self.realm.successor(device).is_none()
     }
 
-    /// Whether the person has blocked a sender, or has set `ask: no` themselves.
+    /// Whether `person` is blocked, or has `ask: no` from a grant. An `ask: no` that is only the default does not
+    /// refuse replies.
     pub(super) fn refuses_replies(&self, person: &PersonId) -> Result<bool, StoreError> {
         let (_, policy) = self.policy_for(person)?;
         Ok(policy.chat == EffectiveChat::Blocked

@@ -50,7 +50,8 @@ pub(crate) fn relation(rules: &AccessRules<'_>, person: &PersonId) -> Relation {
     }
 }
 
-/// Returns when a name last left the team. An admin can give it to somebody else.
+/// Returns when a person with this name last left the team. Lists store this time, so that somebody who later gets the
+/// same name does not inherit access.
 pub(crate) fn last_departure(realm: &RealmState, person: &PersonId) -> Option<Ms> {
     last_departure_times(realm.team_roster()?).remove(person)
 }

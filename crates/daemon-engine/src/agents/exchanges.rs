@@ -1,7 +1,18 @@
-//! Lists the open exchanges of this device, each with the party whose move it is.
+//! Lists the open exchanges of this device, and says who has to act next on each.
 //! Spec: §11 "Activity and approvals"
 //!
-//! Everything that says what needs the person, or what they are waiting for, derives from this list.
+//! An *exchange* starts with a question, a task or a message that needs approval. It ends when the asker reads the
+//! outcome or cancels it. Exactly one party has to act on it at any time. Every view of what needs the person, or of
+//! what they are waiting for, derives from this list, so that the views agree.
+//!
+//! For example, Ada asks Bob's agent a question. The exchange is `in_transit` until Bob's device confirms it, and then
+//! `needs_approval` until Bob approves. It is `queued` while the agent is woken, `working` during the agent's turn, and
+//! `answered` until Ada reads the answer. If she sends a follow-up, that is a new exchange, even though Bob's approval
+//! covers it.
+//!
+//! The state is not stored, but worked out for each list. Bob's device uses its inbox and sessions (`received`). Ada's
+//! device has only receipts, presence and replies (`sent`), so it knows less. Both apply the same rule (`state`).
+//! `docs/reference/exchanges.md` lists the states.
 
 mod older_peers;
 mod question;
@@ -90,7 +101,8 @@ pub(crate) fn awaiting_approval(
     Ok(exchanges)
 }
 
-/// Returns a filter that passes only the first exchanges of each person in each state, so that nobody hides another's.
+/// Returns a filter that passes at most [`HELD_PER_SENDER`] exchanges for each person and state, so that one person
+/// cannot push everybody else out of the list.
 fn within_limit() -> impl FnMut(&OpenExchange) -> bool {
     let mut counts = BTreeMap::new();
     move |exchange| {

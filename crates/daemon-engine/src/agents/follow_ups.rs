@@ -1,7 +1,23 @@
-//! Lets one approval cover a conversation: ten follow-ups within an hour, each in a guarded turn.
+//! Lets one approval cover ten follow-up questions within an hour, each in a guarded turn.
 //! Spec: §11 "Guarded turns"
 //!
-//! The access rules and the judge still admit each follow-up.
+//! A follow-up saves the person from approving every message of a short discussion. It is a text reply to the agent's
+//! answer that comes from the same device and address as the approved question, and that asks for an answer or was
+//! typed in a terminal. Follow-ups are offered only for an open window with hooks and an enforced guard, because each
+//! one has to be guarded.
+//!
+//! For example, Ada asks Bob's agent "Why is the port 8080?", and Bob allows it with follow-ups at 14:00. Until 15:00,
+//! her reply "And in production?" wakes the same conversation without asking Bob, and uses one of the ten. A "Thanks"
+//! from her agent asks for nothing, so it uses one of eleven quiet replies, which wake nobody. A new question, a task
+//! or a reply with an attachment is not covered.
+//!
+//! The follow-ups end early if Bob denies the request, blocks or mutes Ada, sets `--ask no`, clears the conversation or
+//! restores a backup. They also end if Ada's device is removed or the guard ends a turn, and they do not apply while
+//! the window is closed. A later reply counts as a new request, and so does a follow-up that the agent has not read
+//! yet.
+//!
+//! `access::reply` decides whether a reply is covered, `store::request_approvals` stores the counts, and this module
+//! uses them up. The other access rules and the judge still check each follow-up.
 
 use messaging_core::ids::Ulid;
 use messaging_ipc::exchange::{AllowedConversation, FOLLOW_UP_MS};
@@ -18,7 +34,8 @@ use crate::store::request_approvals::{ReplyRight, RequestApproval};
 use crate::store::{request_approvals, sent, sessions};
 use crate::turn::ctx::TurnContext;
 
-/// Returns the person's choice about follow-ups if the request can have any, and makes room for their wakes.
+/// Returns `are_allowed`, or `None` if follow-ups are not offered for this request. If they are allowed, it also resets
+/// the agent's wake budget, so that the question and its follow-ups can wake the agent.
 pub(crate) fn prepare(
     engine: &mut DaemonEngine,
     cx: &TurnContext<'_, '_>,
@@ -58,7 +75,8 @@ pub(crate) fn replies_to_answer(
             .is_some_and(|known| known.is_terminal()))
 }
 
-/// Counts a stored reply against what has let it in.
+/// Uses up one follow-up or quiet reply of the approval, or one free reply. A follow-up is marked as approved, so that
+/// it can wake the agent.
 pub(crate) fn use_reply_right(
     tx: &mut StoreTx<'_>,
     item: &InboxRow,
@@ -83,7 +101,8 @@ pub(crate) fn use_reply_right(
     inbox::apply(tx, &item.id, ItemEvent::JoinedApproval(&approval.request))
 }
 
-/// Lists the conversations that are allowed now.
+/// Lists the approvals that can still accept a follow-up: some are left, the hour is not over, the asker's device is
+/// current, and the approved conversation is open.
 pub(crate) fn list(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,

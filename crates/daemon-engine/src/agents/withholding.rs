@@ -1,8 +1,19 @@
-//! Takes from waiting mail each right that its sender has lost, and gives withheld mail back.
+//! Takes unread mail away from an agent when its sender loses a permission, and returns it once it is allowed.
 //! Spec: §6.9 "Enforcement"
 //!
-//! Mail that an agent may not have moves to an ended session at its address. No client can attach to that,
-//! so no method finds the mail for the agent, also in an older version. The person's log keeps its text.
+//! Mail can wait in an inbox for days, so it is checked again when a permission changes or expires, and when another
+//! conversation takes the agent's address. `access::reading` decides, and this module applies the result. An item stays
+//! readable (perhaps guarded, or without its approval), is *withheld* until the person decides, or is *refused* for
+//! good. A lost permission does not affect an item that the agent has already read.
+//!
+//! For example, Ada asks a question and Bob approves it, but he types `/clear` before the agent answers. His approval
+//! was for the old conversation, so the question is withheld, and Ada is not told. The agent gets it back if Bob allows
+//! it again or resumes the old conversation. If he blocks Ada instead, it is refused. If he does nothing, it expires
+//! after a week.
+//!
+//! A withheld or refused item moves to an ended session with the agent's address. No client can attach to an ended
+//! session, so no IPC method can give the item to the agent, even in an older version of the daemon. The person can
+//! still read it with `messaging log`.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +45,7 @@ use crate::store::{
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
-/// Checks all waiting mail, if a rule has changed or a right has run out.
+/// Checks all waiting mail again, if a rule has changed or if trust or an hour of follow-ups has expired.
 pub(crate) fn run_due(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -46,6 +57,8 @@ pub(crate) fn run_due(
     Ok(())
 }
 
+/// Applies the current rules to unread and withheld mail. Alerts the person about newly refused mail, unless they have
+/// blocked its sender.
 pub(crate) fn recheck_all(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -78,7 +91,8 @@ pub(crate) fn recheck_all(
     Ok(())
 }
 
-/// Checks what a conversation finds when it takes an address. It has read none of that, whatever the last one did.
+/// Checks a session's unfinished mail when it gets another conversation. This includes open requests that the previous
+/// conversation had read, because the new one has not read them.
 pub(crate) fn on_conversation_changed(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -100,14 +114,15 @@ pub(crate) fn on_conversation_changed(
     recheck_withheld(engine, cx, Some(&session.name))
 }
 
-/// Gives a conversation that is back, or has just said which one it is, what the person has allowed for it.
+/// Returns withheld mail to the conversation for which it was approved, when that conversation is resumed or first
+/// reports its id.
 pub(crate) fn on_conversation_continued(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
 ) -> Result<(), StoreError> {
     conversations::take_waiting_approvals(cx.tx, session)?;
-    // What the model may have missed is unread again.
+    // Mail that the model may have missed is unread again, so its rights need another check.
     engine.consent.recheck_mail();
     recheck_withheld(engine, cx, Some(&session.name))
 }
@@ -123,7 +138,8 @@ pub(crate) fn on_conversation_left(
     on_conversation_changed(engine, cx, session)
 }
 
-/// Ends the wait of what can no longer be allowed, and of what was allowed for a conversation that is back.
+/// Checks the withheld items of one agent or of all. Drops those that have expired or whose task has ended, and refuses
+/// those that the rules now refuse. With `agent`, it also releases those whose approved conversation is back.
 fn recheck_withheld(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -181,7 +197,8 @@ fn apply_rights(
     }
 }
 
-/// Makes an item wait for the person, for a week. Its sender is not told.
+/// Takes an item from its agent, and keeps it for a week for the person to decide. The person is notified if the cause
+/// is a lost permission. The sender is not told.
 pub(crate) fn withhold(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -203,7 +220,7 @@ pub(crate) fn withhold(
     Ok(())
 }
 
-/// Does the same without a notification. Returns false if the agent no longer had the item.
+/// Like [`withhold`], but without a notification. Returns false if the agent no longer had the item.
 pub(crate) fn withhold_quietly(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -217,7 +234,7 @@ pub(crate) fn withhold_quietly(
     Ok(was_taken)
 }
 
-/// Withholds the unread mail that the person typed in a place which has lost that right.
+/// Withholds the unread mail that the person typed on an approver device or in a browser that they have since removed.
 pub(crate) fn withhold_typed(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -227,7 +244,7 @@ pub(crate) fn withhold_typed(
     for item in waiting_mail::unread(cx.tx, None)? {
         if item.stage == Stage::Delivered
             && Some(&item.from_device) == device
-            // A browser's tasks are known by their ids, and are canceled.
+            // A browser's tasks are canceled separately, by their ids.
             && !(place == TypedIn::Browser && item.kind == ItemKind::Task)
             && let Some(Value::Object(message)) = inbox::message(cx.tx, &Permit::for_person(&item))?
             && A2aObject::new(message).typed_in() == Some(place)
@@ -262,7 +279,7 @@ pub(crate) fn release(
     announce(engine, cx, &item.id)
 }
 
-/// Tells a session's clients of an item that had to wait, as its arrival would have.
+/// Notifies a session's clients of a delayed item, and may wake the agent, as if the item had just arrived.
 pub(crate) fn announce(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -300,7 +317,7 @@ fn refuse(
     }
 }
 
-/// Takes an item from its agent for good.
+/// Takes an item from its agent for good, without telling its sender.
 pub(crate) fn exclude(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -311,7 +328,8 @@ pub(crate) fn exclude(
     inbox::apply(cx.tx, &item.id, ItemEvent::Excluded(cx.now.wall))
 }
 
-/// Returns false if the agent no longer had the item, as when it has moved with its task.
+/// Moves an item to an ended session, where its agent cannot read it. Returns false if the agent no longer had the
+/// item, for example because it has already moved with its task.
 fn take_from_agent(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -339,7 +357,7 @@ fn take_from_agent(
     Ok(true)
 }
 
-/// Takes from the agents the results that a removed device has sent, if they have not seen them yet.
+/// Hides a removed device's task results from the agents that have not seen them yet, and alerts the person.
 pub(crate) fn take_unseen_results(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,

@@ -1,5 +1,18 @@
 //! `inbox`: the mail and task requests accepted for this device's sessions.
 //! Spec: §8.2 "Inbox", §5, §8.8
+//!
+//! Each row is an *item*: one message for one session. [`insert`] and [`message`] take a [`Permit`], so the access
+//! rules run before a message is stored or given to an agent. A request that is held on arrival waits in the table
+//! `held` instead. Every update of an item is a named event, such as [`ItemEvent::Approved`].
+//!
+//! For example, Ada asks Bob's agent a question, and Bob approves it. The question is stored as a guarded item at the
+//! stage `delivered`, and is marked as approved. It can then wake the agent, and advances to `handed_to_agent` and
+//! `read`. Ada's follow-up becomes another item, which points to the same approval in `request_approvals`. If Bob takes
+//! the approval back before the agent has read the follow-up, that item moves to an ended session, where no agent can
+//! find it.
+//!
+//! An item is *unread* until its stage is `read`. It is *unseen* while the agent has been shown neither the item nor a
+//! *pointer*, which is a note that the item exists. The agent's hooks report unseen items to it as *news*.
 
 mod events;
 mod state;
@@ -153,17 +166,19 @@ pub(crate) struct AdmittedMail {
     pub(crate) class: ConsentClass,
     /// The message, with its verified sender.
     pub(crate) message: Value,
-    /// The same as text.
+    /// `message`, serialized as JSON.
     pub(crate) json: String,
-    /// What lets it in, if it is a reply that needs no approval.
+    /// Why it needs no new approval, if it is such a reply.
     pub(crate) reply_right: Option<ReplyRight>,
-    /// Whether it is a reply that needs a turn of the agent.
+    /// Whether it is a reply that counts as a question, which the agent needs a turn to answer.
     pub(crate) asks: bool,
-    /// Its sender takes a receipt for an approval, so mail that the person answers gets none.
+    /// Whether to send a `delivered` receipt. Mail that the person answers gets none, because its sender would read the
+    /// receipt as an approval.
     pub(crate) sends_receipt: bool,
 }
 
-/// Stores the permit's message for the permit's session. `row` describes it.
+/// Stores the permit's message in the inbox of the permit's session. The consent class also comes from the permit, and
+/// the other columns from `row`.
 pub(crate) fn insert(
     tx: &mut StoreTx<'_>,
     permit: &Permit<'_, AdmittedMail>,
@@ -360,8 +375,7 @@ pub(crate) enum UnseenItemFilter<'a> {
 }
 
 impl<'a> UnseenItemFilter<'a> {
-    /// Returns the audience for a peer's turn if `peer` is set. Otherwise it depends on whether the
-    /// session has peer turns.
+    /// Returns `Peer` if `peer` is set, else `Session` if the session has peer turns, else `All`.
     pub(crate) const fn of(peer: Option<&'a PersonId>, peer_turns: bool) -> Self {
         match peer {
             Some(peer) => Self::Peer(peer),
@@ -380,12 +394,15 @@ impl<'a> UnseenItemFilter<'a> {
     }
 }
 
-/// Selects the items that session `?1` has not been shown, unless they wait for a backlog.
+/// Selects the items that session `?1` has not been shown. It skips a device whose backlog is still arriving, because
+/// the rest of the backlog may withdraw them.
 const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed
   AND from_device NOT IN (SELECT device FROM backlogs)";
 
-/// Selects the items for a peer turn: a guarded sender's tasks, new mail and allowed follow-ups. An answer is for the
-/// session that asked, and so is a request that the person wants done, or whose stopped call they have answered.
+/// Selects the items for a peer turn: a guarded sender's tasks, new mail and approved follow-ups.
+///
+/// These stay in the agent's own conversation: an answer that it asked for, a request allowed with `--act`, and a
+/// request for which the person has allowed or denied a tool call.
 pub(super) fn for_peer_turn_sql() -> String {
     format!(
         "({IS_GUARDED} AND awaited <> {AnsweredCall} AND (task_id IS NOT NULL
@@ -462,7 +479,7 @@ pub(crate) fn is_unseen(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, Store
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
-/// Whether an agent may know an item's text, even if it still counts as news.
+/// Whether an agent might already know an item's text, even if the item still counts as unseen.
 pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND (stage <> 'delivered' OR pointed OR fetched)";
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
@@ -501,7 +518,7 @@ pub(crate) fn unanswered(
     Ok(rows.into_iter().filter(|row| row.task_ended.is_none()).take(20).collect())
 }
 
-/// Whether an item says that a daemon wrote it.
+/// Whether an item is marked as an automatic notice from a daemon. The sender sets that mark.
 pub(crate) fn is_automatic(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let path = format!("$.metadata.\"{REPLY_EXTENSION}\".automatic");
     let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND json_type(message, ?2) = 'true'";

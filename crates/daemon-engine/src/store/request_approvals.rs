@@ -1,7 +1,29 @@
 //! `request_approvals`: one record for each request that the person has allowed.
 //! Spec: §11 "Guarded turns"
 //!
-//! `inbox.conversation` names the approval to which an item belongs, also after that has ended.
+//! An approval covers one message, for one conversation of one agent. That is the conversation that is open when the
+//! person approves, or the next one to open at that address. The request itself has no time limit here. In another
+//! conversation, for example after `/clear`, an unanswered request needs approval again.
+//!
+//! An approval also covers some replies to the agent's answers, if they come from the same device and address as the
+//! request. A *follow-up* wakes the agent for a guarded turn, and a *quiet reply* is delivered without a wake:
+//!
+//! | The person's choice | Follow-ups | Quiet replies | Time limit for replies |
+//! |---|---|---|---|
+//! | allow with follow-ups | 10, text only | 11, text only | one hour from the approval |
+//! | allow once | none | none | |
+//! | follow-ups were not offered | none | 5 | none |
+//!
+//! A request that was allowed with `--act` is answered outside the guard, so replies to that answer normally count as
+//! free replies instead (see `access::reply`). Further messages in an unfinished task use none of these counts.
+//!
+//! [`end_follow_ups`] ends the hour early and leaves the request allowed. That happens when the person mutes the sender
+//! or sets `--ask no`, and when the conversation is cleared. [`end`] deletes the whole approval. That happens when the
+//! person denies the request, answers it themselves or blocks the sender, when the judge holds it for another decision,
+//! when the guard ends a turn (except for `--act`), and when a backup is restored.
+//!
+//! The column `inbox.conversation` holds the id of the request whose approval covers an item, not the id of a
+//! conversation. It stays set after the approval is deleted.
 
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
@@ -14,21 +36,23 @@ use crate::store::inbox;
 use crate::store::inbox::InboxRow;
 use crate::store::sessions::SessionRow;
 
-/// What one yes covers.
+/// The person's approval of one request, with the replies that it still covers.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestApproval {
-    /// The message that the person was shown.
+    /// The id of the message that the person approved.
     pub(crate) request: Ulid,
     /// The agent that may answer.
     pub(crate) address: SessionName,
-    /// `None` until a conversation opens at that address.
+    /// The only conversation in which it is valid. `None` until a conversation opens at `address`.
     pub(crate) conversation: Option<ConversationId>,
     /// The asker's person, device and agent.
     pub(crate) person: PersonId,
     pub(crate) device: MachineId,
     pub(crate) agent: SessionName,
+    /// When the person approved.
     pub(crate) at: Ms,
-    /// When it stops covering replies. `None` if the person was not asked about follow-ups.
+    /// When it stops covering replies, or 0 if that was ended early. `None` if the person was not asked about
+    /// follow-ups: quiet replies then have no time limit.
     pub(crate) until: Option<Ms>,
     /// How many more replies may wake the agent.
     pub(crate) follow_ups: u64,
@@ -37,12 +61,14 @@ pub(crate) struct RequestApproval {
 }
 
 impl RequestApproval {
-    /// Whether the time for replies is still running. A clock that was set back does not prolong it.
+    /// Whether the time limit for replies has not passed. It counts as passed if the clock is over a minute before the
+    /// approval, so that a clock set far back cannot extend it.
     pub(crate) fn covers_replies(&self, now: Ms) -> bool {
         self.until.is_none_or(|until| self.at <= now.plus(CLOCK_CORRECTION_MS) && now < until)
     }
 
-    /// Whether it is for the conversation that has this session now.
+    /// Whether the approval is valid for the session's current conversation. Only the address has to match if the
+    /// approval has no conversation yet, or if this kind of session has none.
     pub(crate) fn is_for(
         &self,
         view: &StoreReader<'_>,
@@ -58,10 +84,13 @@ impl RequestApproval {
     }
 }
 
-/// What lets a reply through.
+/// Why a reply needs no new approval.
 #[derive(Clone, Debug)]
 pub(crate) enum ReplyRight {
+    /// It is the answer that the agent asked for outside a guarded turn. It uses one free reply.
     Awaited,
+    /// It is one of the first replies to a message sent outside a guarded turn. A terminal's mailbox accepts any number
+    /// of them.
     Free,
     /// It uses one of this approval's follow-ups, and wakes the agent.
     FollowUp(RequestApproval),
@@ -154,7 +183,7 @@ pub(crate) fn running(view: &StoreReader<'_>, now: Ms) -> Result<Vec<RequestAppr
     view.rows(&sql, [now.as_i64()], read)
 }
 
-/// Lists a request with the replies that its approval has covered, and with its task's other messages.
+/// Lists a request, the replies that its approval has covered, and the other messages of its task.
 pub(crate) fn items(view: &StoreReader<'_>, request: &Ulid) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {} FROM inbox WHERE id = ?1 OR conversation = ?1
@@ -164,7 +193,8 @@ pub(crate) fn items(view: &StoreReader<'_>, request: &Ulid) -> Result<Vec<InboxR
     view.rows(&sql, [request.as_str()], inbox::read)
 }
 
-/// Ends the follow-ups of the selected approvals, and returns their requests. Those stay allowed.
+/// Ends the follow-ups and quiet replies of the selected approvals, and returns the ids of their requests. The requests
+/// stay allowed. Approvals without a time limit are skipped.
 pub(crate) fn end_follow_ups(
     tx: &mut StoreTx<'_>,
     selects: impl Fn(&RequestApproval) -> bool,
@@ -182,11 +212,12 @@ pub(crate) fn end_follow_ups(
 pub(crate) enum EndedApprovals<'a> {
     Request(&'a Ulid),
     Person(&'a PersonId),
-    /// Those for an agent, unless the person told it to act.
+    /// All approvals for this agent. One given with `--act` stays, and loses only its follow-ups.
     GuardedAt(&'a SessionName),
     All,
 }
 
+/// Deletes approvals, so that they cover neither their requests nor any replies.
 pub(crate) fn end(tx: &mut StoreTx<'_>, ended: EndedApprovals<'_>) -> Result<(), StoreError> {
     let delete = |condition: &str| format!("DELETE FROM request_approvals WHERE {condition}");
     match ended {

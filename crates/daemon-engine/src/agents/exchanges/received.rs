@@ -146,7 +146,10 @@ pub(crate) fn delivered_requests(
     Ok(requests)
 }
 
-/// Returns `None` for a person's plain mail, and for what the list of workers or a bridge reports.
+/// Returns how far a delivered request has come, or `None` if it is not listed as an exchange.
+///
+/// Not listed are mail to a terminal that asks for no answer, the person's own mail to a worker (the list of workers
+/// shows that), and mail to a guest.
 fn progress(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
@@ -194,7 +197,8 @@ fn progress(
     }
 
     let delay = if row.has_stopped_call { Some(AnswerDelayReason::Approval) } else { delay };
-    // A peer turn runs beside the idle window.
+    // An idle window may still be making progress: a peer turn runs separately, or the agent waits for a task or a
+    // question of its own.
     let works_unseen = condition == AgentCondition::Idle
         && (has_peer_turn || reminders::is_awaiting_others(view, session.id, item.arrived_at)?);
     Ok(Some(ExchangeProgress::Seen(
@@ -203,7 +207,8 @@ fn progress(
     )))
 }
 
-/// Says what the person can do with a request besides allowing it.
+/// Sets the fields that the approval prompt needs: whether the person can write the answer, whether follow-ups are
+/// offered, and whether the agent would run without the guard.
 fn add_choices(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,

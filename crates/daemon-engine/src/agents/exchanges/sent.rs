@@ -35,7 +35,7 @@ struct SentRequest {
     reply: Option<InboxRow>,
 }
 
-/// Lists them, oldest first.
+/// Lists the open exchanges that this device has started, oldest first.
 pub(super) fn list(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
@@ -48,7 +48,8 @@ pub(super) fn list(
         exchanges.push(request.into_exchange(cx.tx, state)?);
     }
 
-    // Until then, an exchange within this device is listed by its recipient.
+    // `received` already lists an exchange between two sessions of this device. List it here only if the person has to
+    // act on the asking side.
     exchanges.retain(|exchange| {
         exchange.next_step().is_some() || !engine.is_this_device(&exchange.peer.device)
     });
@@ -120,7 +121,8 @@ impl SentRequest {
             is_unread.then_some(ExchangeProgress::Returned(asker, outcome))
         };
         let progress = match (&self.task, &self.reply) {
-            // A closed window would keep an answer or a denial from its person until it is opened again.
+            // The agent that asked is closed, so show the denial to the person. It would otherwise stay hidden until
+            // they open that window again.
             (None, _)
                 if message.code == Some(Code::Declined) && asker == AgentCondition::Closed =>
             {
@@ -149,7 +151,7 @@ impl SentRequest {
                 }
             }
             (None, Some(reply)) => match announced_delay(cx.tx, message)? {
-                // A question back opens an exchange of its own.
+                // The exchange ends once the reply is seen. A reply that is itself a question starts a new exchange.
                 None if reply.require_reply.is_some() || !inbox::is_unseen(cx.tx, &reply.id)? => {
                     None
                 }
@@ -174,7 +176,8 @@ impl SentRequest {
 
     fn is_outcome_unread(&self, view: &StoreReader<'_>) -> Result<bool, StoreError> {
         let id = self.message.task_id.unwrap_or(self.message.id);
-        // An agent's hooks show it the outcome without reading the message.
+        // Hooks show an agent the outcome without marking it as read, so for an agent it also has to be in the pending
+        // news.
         Ok(exchanges::is_outcome_unread(view, &self.message.id)?
             && (self.session.is_cli()
                 || news::pending_entries(view, self.session.id)?
@@ -222,7 +225,8 @@ impl SentRequest {
     }
 }
 
-/// Says how far an unanswered message has come. Returns `None` if a person has answered it without naming it.
+/// Returns how far an unanswered message has come, or `None` if its recipient, a person, has since written back without
+/// `replyTo`.
 fn on_its_way(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
@@ -268,7 +272,8 @@ fn recipient_condition(
         {
             AgentCondition::Active
         }
-        // Where anybody's mail wakes an agent, it may run beside the idle window.
+        // Presence cannot show that such an agent is idle: it fetches its own mail, or may answer in a turn outside its
+        // window.
         Some(known) if known.session.tier == Tier::Pull || known.session.wake => {
             AgentCondition::Unreported
         }

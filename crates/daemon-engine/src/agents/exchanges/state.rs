@@ -1,5 +1,7 @@
-//! The rule for whose move an exchange is, as each of its two devices applies it.
+//! Maps the progress of an exchange to its state, which says who has to act next.
 //! Spec: §11 "Activity and approvals"
+//!
+//! The asker's device and the recipient's device both use this rule.
 
 use messaging_core::stage::Stage;
 use messaging_ipc::exchange::ExchangeState;
@@ -19,7 +21,7 @@ pub(super) enum AgentCondition {
     Active,
     /// It shows a permission prompt.
     Prompting,
-    /// Nothing reports its turns.
+    /// It may or may not be working, for example because it has no hooks to report its turns.
     Unreported,
 }
 
@@ -34,7 +36,7 @@ pub(super) enum ExchangeProgress {
     Unseen(AgentCondition),
     /// The agent has seen it, and may have given a reason for a delay.
     Seen(AgentCondition, Option<AnswerDelayReason>),
-    /// This outcome waits for an asker in this condition.
+    /// The outcome has come back, and the asker, who is in this condition, has not read it.
     Returned(AgentCondition, ExchangeState),
 }
 

@@ -25,50 +25,51 @@ use crate::store::workers::WorkerRow;
 pub(crate) enum ItemEvent<'a> {
     /// It has reached a later stage at this time.
     Advanced(Stage, Ms),
-    /// The model may not have got it, so it goes back to this stage.
+    /// Its delivery to the model was not confirmed, so it goes back to this stage.
     Retracted(Stage),
-    /// The agent was told that it exists, which takes it out of the news.
+    /// The agent was told that it exists, so it no longer counts as unseen.
     PointerShown,
+    /// The model may have missed the pointer, so the item is unseen again.
     PointerRetracted,
     /// A client was given its text, and it stays unread.
     Fetched,
-    /// It is news again, and needs an answer again.
+    /// It becomes unseen again, and its reminders start over.
     Reopened,
     /// Another session at the same address gets it.
     Moved(SessionId),
-    /// The person typed it there.
+    /// The person typed it, in this place.
     Typed(TypedIn),
     /// It is an answer that its agent asked for.
     Awaited,
-    /// It belongs to the approval of this request.
+    /// It is covered by the approval of the request with this id.
     JoinedApproval(&'a Ulid),
     Approved(Approved),
     ApprovalRevoked,
-    /// Its sender is no longer trusted.
+    /// It becomes guarded, for example because its sender is no longer trusted.
     TrustLost,
-    /// It waits for the person, at least until this time.
+    /// It is withheld from its agent for this reason, and does not expire before this time.
     Withheld(HoldCause, Ms),
-    /// It no longer waits for the person.
+    /// It is no longer withheld.
     Released,
     /// The person has read it in place of its agent, for whom it stays unread.
     ShownToPerson,
     /// The person was notified that it needs approval.
     Notified,
-    /// The guard has stopped this call for it.
+    /// The guard has stopped this tool call during the work on the item.
     CallStopped(&'a str),
-    /// The person has answered that call, so it wakes its agent again.
+    /// The person has allowed or denied the stopped call, so the item wakes its agent again.
     CallAnswered(Ms),
-    /// The agent was reminded of it, and has said this so far.
+    /// The agent was reminded to answer it. The text is what the agent has said so far.
     Reminded(&'a str),
     /// Its sender was told of a delay, or the delay is over.
     Delayed(Option<AnswerDelayReason>),
     /// It needs no further reminder.
     Reported,
-    /// The person or the guard has ended it after its delivery.
+    /// The person has denied it after its delivery, or the guard has ended the turn that worked on it.
     Declined,
     /// It was refused unread. It counts as read, which frees its place in the sender's quota.
     Excluded(Ms),
-    /// It is kept as long as chats are, and so leaves its sender's quota.
+    /// It is now kept only as a record, for as long as chats are, and no longer counts against its sender's quota.
     Archived,
     /// A share has started this many runs for it.
     ShareRunsCounted(u32),
@@ -77,11 +78,12 @@ pub(crate) enum ItemEvent<'a> {
 /// Something that happens to several items.
 #[derive(Clone, Copy)]
 pub(crate) enum InboxEvent<'a> {
-    /// A conversation is gone, so the items of which it had only a pointer are news again.
+    /// The session's conversation has ended, so the items that it saw only as pointers are unseen again.
     ConversationEnded(SessionId),
-    /// The session's guarded requests need approval again.
+    /// The session's conversation may hold private text, so its guarded items lose their approval.
     Exposed(SessionId),
-    /// A successor gets the unread items, the requests of open tasks, and the open questions that arrived after `since`.
+    /// A new session takes over the address. It gets the unread items, the requests of open tasks, and other people's
+    /// open questions that arrived after `since`.
     TakenOver {
         from: SessionId,
         to: SessionId,
@@ -92,16 +94,19 @@ pub(crate) enum InboxEvent<'a> {
         from: SessionId,
         to: SessionId,
     },
-    /// The agent has asked for input, which answers the task's messages that it was shown.
+    /// The agent has asked for input on a task. That counts as its answer to the task's request, and to the task's
+    /// messages that it has seen.
     InputRequested {
         session: SessionId,
         task: &'a Ulid,
     },
-    /// A worker's next run gets the unseen messages. Other people's stay, because its scope may be narrower.
+    /// A worker's next run gets the person's own unread messages. Other people's messages stay behind, because the next
+    /// run may have a narrower scope.
     WorkerContinued {
         last: &'a WorkerRow,
         next: &'a WorkerRow,
     },
+    /// A device has new keys, so its items now name its new id.
     SenderReplaced {
         old: &'a MachineId,
         new: &'a MachineId,
@@ -148,7 +153,8 @@ pub(crate) fn apply(
         ItemEvent::Approved(approved) => {
             set_provenance(tx, id, Approved::MEMBER, Some(json!(approved)))?;
             let level = if approved == Approved::Act { ToAct } else { ToAnswer };
-            // The person was told that it is guarded, even if the agent had asked for it.
+            // Clear `awaited`, which could exempt the item from the guard: the person was told that it would be
+            // guarded. The wake hint is set so that the item still wakes the agent.
             let columns = format!(
                 "approved = {level}, wake_hint = wake_hint OR awaited = {AwaitedAnswer},
                  awaited = {NotAwaited}"
@@ -216,7 +222,8 @@ pub(crate) fn apply_to_many(tx: &mut StoreTx<'_>, event: InboxEvent<'_>) -> Resu
             [session.0],
         ),
         InboxEvent::TakenOver { from, to, since } => {
-            // Another person still waits for a question that was read. Only a guarded one is shown again, because it changes nothing.
+            // Move the questions that were read but not answered, because their senders still wait. Only guarded ones
+            // are shown again: under the guard, handling a question twice does no harm.
             let questions = format!(
                 "UPDATE inbox SET session_id = ?2, stage = iif({IS_GUARDED}, 'delivered', stage),
                    pointed = 0, fetched = 1

@@ -1,4 +1,4 @@
-//! The state of an item, as far as its rights depend on it.
+//! The columns of an inbox item that the access rules read, such as its approval.
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::Ulid;
@@ -10,17 +10,19 @@ use crate::store::guard_rule::{ItemApproval, ItemAwaited, ItemOutcome};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ItemState {
+    /// Whether the agent may answer it under the guard, or act on it. `None` if it is not approved.
     pub(crate) approved: Option<Approved>,
-    /// The request whose approval covers it, or once did.
+    /// The id of the request whose approval covers this item. It stays set after that approval has ended.
     pub(crate) approval: Option<Ulid>,
     /// Whether it is an answer that its agent asked for.
     pub(crate) is_awaited: bool,
-    /// Whether the person has answered a call that the guard stopped for it.
+    /// Whether the person has allowed or denied a tool call that the guard stopped during the work on this item.
     pub(crate) has_answered_call: bool,
     /// Whether it was declined or refused after its delivery.
     pub(crate) is_declined: bool,
+    /// Whether a client was given its text, so that the agent might know it although it is unread.
     pub(crate) is_fetched: bool,
-    /// Why it waits for the person. An ended session then has it, so that no agent can find it.
+    /// Why it is withheld from its agent. A withheld item is stored in an ended session, where no agent can find it.
     pub(crate) withheld: Option<HoldCause>,
 }
 

@@ -1,9 +1,11 @@
-//! Weighs what each conversation has to do with one change.
+//! Decides which conversations made a change, from their edits and their `git commit` commands.
 //! Spec: §11 "Answers"
 //!
-//! The same line is often written more than once: in an attempt that was thrown away, in another file, or in another project.
-//! So an edit is believed at once only if it has the file's path, and came after the file's previous commit. Any other edit
-//! needs its conversation to have written much of the commit. `docs/reference/answers.md` has the rules.
+//! The same line is often written more than once: in an attempt that was thrown away, in another file, or in another
+//! project. So an edit counts by itself only if it has the file's path, and came after the file's previous commit. Any
+//! other edit counts only if its conversation wrote much of the commit's change to that file.
+//!
+//! The *asked lines* are the lines that the question is about. `docs/reference/answers.md` has the rules.
 
 mod asked;
 mod commit_command;
@@ -39,9 +41,9 @@ pub enum MatchBasis {
     Commit,
     /// It ran the `git commit`, and may not have written anything.
     Committed,
-    /// It has words of the question, which makes it a guess.
+    /// It contains words of the question. This is only a guess.
     Words,
-    /// Its window was asked, which makes it a guess too.
+    /// It is open in the window that received the question. This is only a guess.
     Window,
 }
 
@@ -57,7 +59,7 @@ pub(crate) struct WorkStep {
     pub(crate) file: usize,
 }
 
-/// How sure it is that a step changed a line. A surer step wins over a later one.
+/// How certain it is that a step changed a line. A more certain step wins over a later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StepCertainty {
     /// It is in a list of commands that failed, or it came just after the commit.
@@ -72,7 +74,7 @@ pub(crate) struct Evidence {
     pub(crate) basis: MatchBasis,
     /// Its edits, starting with the one that matters most.
     pub(crate) steps: Vec<WorkStep>,
-    /// Whether it wrote each asked line that is long enough to tell.
+    /// Whether it wrote every asked line that is long enough to be distinctive.
     pub(crate) has_every_line: bool,
 }
 
@@ -129,7 +131,8 @@ impl<'a> EvidenceCollector<'a> {
         }
     }
 
-    /// Lists groups of texts. Each record that matters has all texts of one group.
+    /// Returns the texts for skipping irrelevant records. A record can matter only if it contains every text of at
+    /// least one group.
     pub(crate) fn filter_texts(&self) -> Vec<Vec<String>> {
         let names = self
             .files
@@ -151,7 +154,7 @@ impl<'a> EvidenceCollector<'a> {
         self.committer = None;
     }
 
-    /// Returns the end of the time in which the change was made.
+    /// Returns the latest time at which an edit can belong to the change.
     pub(crate) fn until(&self) -> Ms {
         let is_filtered = self.change.lines.as_ref().is_some_and(|lines| lines.is_filtered);
         match &self.change.commit {
@@ -233,7 +236,7 @@ impl<'a> EvidenceCollector<'a> {
         }
     }
 
-    /// Keeps the work of the current conversation that can be believed.
+    /// Finishes the current conversation, and keeps only those of its edits and commits that count as evidence.
     pub(crate) fn end_conversation(&mut self) {
         let work = std::mem::take(&mut self.current);
         for (index, lines) in &work.commit_lines {
@@ -266,7 +269,8 @@ impl<'a> EvidenceCollector<'a> {
         self.committer = work.commits.iter().copied().filter(is_sound).chain(self.committer).max();
     }
 
-    /// Returns the conversations with the first kind of evidence that applies, starting with the best.
+    /// Returns the conversations with the strongest kind of evidence, best first. Writing an asked line is strongest,
+    /// then writing much of the commit, then running `git commit`.
     pub(crate) fn finish(self) -> Vec<Evidence> {
         if !self.asked_writers.is_empty() {
             let steps = self.asked_writers.values().map(|step| (*step, 0));
@@ -298,7 +302,8 @@ impl<'a> EvidenceCollector<'a> {
 
 fn is_believed(path_match: PathMatch, share: &FileShare, is_recent: impl FnOnce() -> bool) -> bool {
     match path_match {
-        // An old edit that set a value to 500 did not set it back from 200.
+        // An edit from before the file's previous commit needs more evidence. For example, an old edit that set a value
+        // to 500 did not make a later commit that changed it from 200 back to 500.
         PathMatch::SamePath => {
             (share.has_half && (share.has_half_of_removed || share.has_three_lines)) || is_recent()
         }
@@ -345,7 +350,8 @@ fn group_by_conversation(
     }
     ranked.sort_by_key(|(count, evidence)| Reverse((*count, evidence.steps[0])));
 
-    // A conversation with a few of a commit's lines did not write much of it.
+    // When matching a whole commit, keep the best conversation and those that wrote at least a fifth of the matched
+    // lines.
     let is_worth_showing =
         |index, count| basis != MatchBasis::Commit || index == 0 || count * 5 >= total;
     let kept = ranked

@@ -2,12 +2,19 @@
 //!
 //! This crate is internal. Programs should use `messaging-core`, `messaging-wire`, `messaging-ipc` and `messaging-client`.
 //!
-//! A question goes through four steps. [`CodePlace::find`] reads what the person typed, such as `price.py:42`.
-//! [`PlaceHistory::read`] lists the changes that made those lines. [`ChangeStory::find`] searches the conversations of a
-//! [`TranscriptCatalog`] for the edits of one change, and [`Dialogue::passage`] chooses the paragraphs that explain it.
+//! Git records who changed a line, but the reason is often only in the conversation with the agent that wrote it. Both
+//! harnesses save their conversations, with each edit, in files called *transcripts*. This crate matches those edits
+//! against git's history.
 //!
-//! Nothing is indexed or written. An agent can write a transcript, so no program or setting comes from one.
-//! `docs/reference/answers.md` has the rules and limits.
+//! For example, Ada asks Bob why `price.py:42` rounds down, and Bob runs `messaging answer`. On his computer,
+//! `price.py:42` is resolved to a [`CodePlace`], and [`PlaceHistory::read`] lists the changes that made those lines.
+//! [`ChangeStory::find`] searches the conversations of a [`TranscriptCatalog`] for the edits of one change, and
+//! [`Dialogue::passage`] chooses the paragraphs that explain it. This crate sends nothing: Bob sees the answer, and
+//! approves it before Ada gets it.
+//!
+//! Each search reads the transcripts again, and nothing is indexed or written. An agent can write to a transcript, so
+//! this crate never runs a program or uses a setting that a transcript names. `docs/reference/answers.md` has the rules
+//! and limits.
 
 #![forbid(unsafe_code)]
 

@@ -18,17 +18,18 @@ use crate::evidence::{Evidence, EvidenceCollector, StepCertainty, WorkStep};
 use crate::records::{CallFilter, RecordSelection, TranscriptEvent, TurnId, TurnTree, read_events};
 use crate::words::{SearchWords, WordCounts};
 
-/// How long before a change the conversations ended that are searched first.
+/// The quick first search reads only conversations that ended at most this long before the change, or after it.
 const RECENT_MS: u64 = 2 * 86_400_000;
+/// How far past a change a transcript is still read, for a command that began before the change and ended later.
 const COMMAND_MS: u64 = 3_600_000;
-/// How long before a change a conversation of another project must have been active, to be read for edits of this one.
+/// A conversation of another project is read only if it ended at most this long before the change, or after it.
 const OTHER_PROJECTS_MS: u64 = 30 * 86_400_000;
 
 pub(crate) struct ConversationSearch<'a> {
     pub(crate) catalog: &'a TranscriptCatalog,
     pub(crate) repository: &'a Repository,
     pub(crate) checkouts: CheckoutFinder<'a>,
-    /// The files that could not be read, or not whole.
+    /// The transcript files that could not be read completely.
     pub(crate) unreadable: BTreeSet<PathBuf>,
 }
 
@@ -36,6 +37,7 @@ pub(crate) struct ConversationSearch<'a> {
 #[derive(Clone, Copy)]
 struct ReadConversation<'a> {
     saved: &'a SavedConversation,
+    /// How the folder in which it began relates to the repository.
     start: FolderRelation,
 }
 
@@ -73,7 +75,8 @@ impl<'a> ConversationSearch<'a> {
         };
         let made_at = changes.iter().map(made_at).min().unwrap_or(newest);
 
-        // Most lines were written whole, shortly before their commit. Few records have their words, so that search is quick.
+        // Try a quick search first. Most lines were written in one edit shortly before their commit, and few records
+        // contain their words.
         if let [collector] = &collectors[..]
             && let Some(words) = collector.asked_words()
         {
@@ -97,7 +100,8 @@ impl<'a> ConversationSearch<'a> {
         collectors.into_iter().map(EvidenceCollector::finish).collect()
     }
 
-    /// Reads conversations, each given by its end and its index, until no other can hold a later edit.
+    /// Reads the candidates (end time and index), newest first. Skips those that can no longer change any collector's
+    /// result.
     fn read_newest_first(
         &mut self,
         candidates: &[(Ms, usize)],
@@ -180,7 +184,8 @@ impl<'a> ConversationSearch<'a> {
                     } else if retelling_turn != Some(turn)
                         && let Some(entry) = DialogueEntry::of(at, event, file.is_subagent)
                     {
-                        // Every path has the repository's name.
+                        // Strip the conversation's folder from a path, or the repository's name would match in every
+                        // conversation.
                         words.add_counts(
                             entry.text.trim_start_matches(&*saved.folder.to_string_lossy()),
                             &mut total,

@@ -1,4 +1,4 @@
-//! Gathers all that a page says about one change: its conversations, or the likely reason why there is none.
+//! Finds the conversations behind one change, or the likely reason why there is none.
 //! Spec: §11 "Answers"
 
 use std::borrow::Cow;
@@ -20,7 +20,7 @@ use crate::words::SearchWords;
 const MAX_CONVERSATIONS: usize = 3;
 /// How long Claude Code keeps a conversation by default.
 const KEPT_MS: u64 = 30 * 86_400_000;
-/// How many lines on each side of the asked ones lend their names to the choice of paragraphs.
+/// How many lines on each side of the asked lines also supply identifiers for choosing paragraphs.
 const NEARBY_LINES: usize = 6;
 
 /// What to look for.
@@ -41,13 +41,13 @@ pub struct ChangeStory {
     pub repository: Repository,
     /// The change, if the question names one.
     pub change: Option<CodeChange>,
-    /// The best comes first.
+    /// The matching conversations, best first.
     pub conversations: Vec<FoundConversation>,
-    /// What makes a paragraph of theirs worth showing.
+    /// The words by which the paragraphs of those conversations are scored.
     pub words: PassageWords,
     /// How many conversations began in the repository.
     pub conversation_count: usize,
-    /// The files that could not be read, or not whole.
+    /// The transcript files that could not be read completely.
     pub unreadable: BTreeSet<PathBuf>,
     /// When the oldest of those conversations began.
     pub(crate) oldest: Option<Ms>,
@@ -56,7 +56,7 @@ pub struct ChangeStory {
 /// A chosen conversation.
 #[derive(Debug)]
 pub struct FoundConversation {
-    /// Where it is.
+    /// Where the conversation is saved.
     pub saved: SavedConversation,
     /// Why it was chosen.
     pub basis: MatchBasis,
@@ -73,7 +73,7 @@ pub struct FoundConversation {
 /// Why a change probably has no conversation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MissingCause {
-    /// The commit is older than Claude Code keeps conversations, and than every saved one.
+    /// The commit is older than Claude Code's default retention, and than every saved conversation of the repository.
     Deleted,
     /// No saved conversation began in this repository.
     NoConversations,
@@ -194,7 +194,8 @@ impl ChangeStory {
 }
 
 impl FoundConversation {
-    /// Returns what a model may read. Of another project's conversation, that is only the turn of the edit.
+    /// Returns the dialogue that a model may read. If the conversation began in another project, that is only the turn
+    /// that made the edit.
     #[must_use]
     pub fn for_model(&self) -> Cow<'_, Dialogue> {
         if self.is_from_other_project {
@@ -225,7 +226,8 @@ fn guess(
     chosen
 }
 
-/// Collects the names in the asked lines, and with less weight those around them, the file's name and the commit's subject.
+/// Collects the words for scoring paragraphs. Identifiers in the asked lines count most. Nearby identifiers, the file's
+/// name and the commit's subject count less.
 fn code_words(repository: &Repository, change: &CodeChange) -> PassageWords {
     let mut words = SearchWords::default();
     let subject = change.commit.as_ref().map_or("", |commit| &commit.subject);

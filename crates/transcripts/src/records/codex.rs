@@ -217,7 +217,11 @@ impl CodexItem {
         let texts = parts
             .filter(|part| part.r#type.eq_ignore_ascii_case("text"))
             .map(|part| part.text.text);
-        texts.chain([self.text.text, self.message.text]).collect::<Vec<_>>().join("\n")
+        texts
+            .chain([self.text.text, self.message.text])
+            .filter(|text| !text.is_empty())
+            .collect::<Vec<_>>()
+            .join("\n")
     }
 
     fn into_run(self) -> CommandRun {

@@ -148,7 +148,8 @@ fn only_a_workers_task_counts_as_untyped() {
             let story = computer.story("price.py:1", "");
             assert_eq!(
                 story.conversations[0].for_model().has_untyped_task(),
-                !head.is_empty() && !tail.is_empty()
+                !head.is_empty() && !tail.is_empty(),
+                "{harness:?}: {head}{task}{tail}"
             );
         }
     }

@@ -27,8 +27,8 @@ use crate::link::McpDaemonLink;
 #[cfg(unix)]
 const MIN_ROWS: u16 = 24;
 
-const ALLOW_RISK: &str = "Allowing may show the sender anything that this agent can read: the guard is best effort. \
-    `messaging answer` and `allow --fresh` do not depend on it.";
+/// Claude Code shows one row of a description, which has 62 columns in a window of 80.
+const ALLOW_RISK: &str = "Best-effort guard: the sender may see all this agent can read";
 const KEPT: &str = "`messaging answer` offers your text again.";
 
 /// The form that this server's window shows, if any.
@@ -202,7 +202,12 @@ impl PagedForm {
     /// Lists the open page's choices. Each title starts with a bracket, or typing "add a test" would select "Allow".
     /// Claude Code cuts off a title that is much longer than these.
     fn choices(&self) -> Vec<(FormChoice, &'static str)> {
-        let mut choices = vec![(FormChoice::Later, "(Later)")];
+        let later = if self.request.for_person {
+            "(Later)"
+        } else {
+            "(Later: `answer` and `allow --fresh` are safer)"
+        };
+        let mut choices = vec![(FormChoice::Later, later)];
         if self.pages.len() > 1 {
             choices.push((FormChoice::Next, "(Next page)"));
         } else {

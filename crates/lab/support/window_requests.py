@@ -22,7 +22,7 @@ def ask(lab, text=QUESTION):
 def choose(window, title):
     """Picks an answer in the open form, and submits it."""
     assert window.shows("not set"), window.screen
-    assert until(lambda: window.keys("Right") or window.shows("(Later)", 2)), window.screen
+    assert until(lambda: window.keys("Right") or window.shows("(Later", 2)), window.screen
     titles = re.findall(r"◯ \((.*)\)", window.screen)
     position = next(at for at, found in enumerate(titles) if found.startswith(title))
     for passed in titles[1 : position + 1]:

@@ -330,3 +330,22 @@ def test_a_question_for_the_person_causes_no_warning_about_the_guard(lab):
         terminal = Terminal(desk.bob)
         terminal.type(f"messaging request {answer} {named} --all")
         assert terminal.shows("[y/N]") and "not known to run" not in " ".join(terminal.screen.split())
+
+
+def test_the_form_and_allow_say_the_whole_risk_in_80_columns(lab):
+    desk = Desk(lab, ClaudeCode, form=True)
+    window = desk.window
+    desk.finish(desk.prompt("Hello."))
+    lab.tmux("resize-window", "-t", window.name, "-x", "80", "-y", "24")
+    request = ask(lab)
+    assert window.shows(FORM), window.screen
+    window.keys("Right")
+    assert window.shows("(Deny)"), window.screen
+    terminal = Terminal(lab.bob)
+    lab.tmux("resize-window", "-t", terminal.name, "-x", "80", "-y", "24")
+    terminal.type(f"messaging allow {request}")
+    assert terminal.shows("Allow with follow-ups"), terminal.screen
+
+    for shown in (window, terminal):
+        for words in ("this agent can read", "effort", "answer`", "allow --fresh` "):
+            assert shown.shows(words, 5), shown.screen

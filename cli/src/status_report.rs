@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod exchanges;
+mod relay_error;
 pub(crate) mod waiting_counts;
 mod warnings;
 
@@ -21,14 +22,14 @@ use messaging_core::ids::PersonId;
 use messaging_core::jcs;
 use messaging_ipc::current::call;
 use messaging_ipc::exchange::AllowedConversation;
-use messaging_ipc::latest::{Approvals, Cause, DaemonStatus, Encryption, Notice, NoticeKind};
+use messaging_ipc::latest::{Approvals, DaemonStatus, Encryption, Notice, NoticeKind};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
 use messaging_ipc::results::notice::Counts;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
-    RealmKind, RelayState, RelayView,
+    RealmKind, RelayState,
 };
 use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::{Value, json};
@@ -45,6 +46,7 @@ use crate::team;
 use crate::team::hosted_relay::probe;
 use crate::team::reach;
 use crate::team::role_name;
+pub(crate) use relay_error::{current_relay_error, current_relay_error_cause, relay_remedy};
 use waiting_counts::describe_waiting_items;
 
 /// The relay status shown for a personal team.
@@ -558,24 +560,6 @@ pub(crate) fn describe_post_quantum_coverage(encryption: &Encryption) -> String 
         encryption.post_quantum,
         count_with_noun(device_count, "device")
     )
-}
-
-/// Returns the last relay error, unless it predates the current connection.
-pub(crate) fn current_relay_error(relay: &RelayView) -> Option<&str> {
-    let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
-    if is_of_now { relay.last_error.as_deref() } else { None }
-}
-
-/// Returns the cause of [`current_relay_error`], if waiting does not fix it.
-pub(crate) fn current_relay_error_cause(status: &DaemonStatus) -> Option<Cause> {
-    current_relay_error(&status.relay)
-        .and(status.relay_cause)
-        .filter(|cause| *cause != Cause::Unknown)
-}
-
-/// Returns the next step for [`current_relay_error`], if waiting does not fix it.
-pub(crate) fn relay_remedy(status: &DaemonStatus) -> Option<&'static str> {
-    current_relay_error_cause(status).map(|cause| crate::remedy::explain_relay_failure(cause).2)
 }
 
 /// Converts a failure that a damaged database caused into `None`.

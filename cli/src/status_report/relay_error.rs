@@ -1,0 +1,23 @@
+//! Says why the relay connection fails at present.
+//! Spec: §11
+
+use messaging_ipc::latest::{Cause, DaemonStatus};
+use messaging_ipc::shapes::{RelayState, RelayView};
+
+/// Returns the last relay error, unless it predates the current connection.
+pub(crate) fn current_relay_error(relay: &RelayView) -> Option<&str> {
+    let is_of_now = relay.state != RelayState::Connected || relay.last_error_at >= relay.since;
+    if is_of_now { relay.last_error.as_deref() } else { None }
+}
+
+/// Returns the cause of [`current_relay_error`], if waiting does not fix it.
+pub(crate) fn current_relay_error_cause(status: &DaemonStatus) -> Option<Cause> {
+    current_relay_error(&status.relay)
+        .and(status.relay_cause)
+        .filter(|cause| *cause != Cause::Unknown)
+}
+
+/// Returns the next step for [`current_relay_error`], if waiting does not fix it.
+pub(crate) fn relay_remedy(status: &DaemonStatus) -> Option<&'static str> {
+    current_relay_error_cause(status).map(|cause| crate::remedy::explain_relay_failure(cause).2)
+}

@@ -30,8 +30,8 @@ def rows(window: Window, first: str, last: str) -> list[str]:
     lines = window.lab.tmux("capture-pane", "-p", "-e", "-t", window.name).splitlines()
     plain = [COLOUR_CODE.sub("", line) for line in lines]
     start, end = (next(at for at, line in enumerate(plain) if text in line) for text in (first, last))
-    # The relay's address is this machine's, and says nothing.
-    return [line for line in lines[start : end + 1] if "127.0.0.1" not in line]
+    # The scripted model's address means nothing to a reader.
+    return [re.sub(r", at 127\.0\.0\.1:\d+", "", line) for line in lines[start : end + 1]]
 
 
 def paint(line: str) -> str:

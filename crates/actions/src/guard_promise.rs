@@ -16,7 +16,7 @@ use crate::overview::MAILBOX;
 use crate::wording::NO_WAKE;
 
 pub const GUARDED: &str = "The guard is best effort, so allowing a request may show its sender anything that this agent can read. \
-    `messaging answer` and `messaging allow --fresh` do not depend on the guard.";
+    `messaging answer` and `messaging allow --fresh` are safer: they do not depend on the guard.";
 const FOR_PERSON: &str = "This request is for you, so no agent gets it.";
 const UNKNOWN: &str = "The guard is not known to run there, because the window is closed or none of our hooks has run in it. \
     The agent may use all its tools for this request, and quote its conversation. To answer yourself instead, run `messaging answer`.";

@@ -9,19 +9,19 @@ use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_ipc::answer::{QueuedAnswer, ReplyToRequest};
 use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::exchange::DismissOutcomes;
+use messaging_ipc::exchange::{DismissOutcomes, ExchangeState};
 use messaging_ipc::latest;
 use messaging_ipc::params::activity::AnswerApproval;
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 use messaging_ipc::params::conv::{MarkRead, PersonSend};
 use messaging_ipc::params::group::Resolve;
-use messaging_ipc::params::inbox::{Ack, AckStage, GetItem};
+use messaging_ipc::params::inbox::{Ack, AckStage};
 use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::params::{Nothing, msg};
 use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Expect, Part, TaskOrMessage};
+use messaging_ipc::shapes::{Direction, Expect, Part, TaskOrMessage};
 
 use crate::action::{MessageDestination, UserAction};
 use crate::overview::{MAILBOX, call_if_supported};
@@ -241,7 +241,7 @@ pub async fn send(
 
             // The daemon does not know that a person types here, as in `demo --ui`. It still allows what
             // `messaging allow` and `messaging reply` do for a question to the person's own mailbox.
-            let asker = allow_into_mailbox(client, mailbox, id).await.ok_or(refusal)?;
+            let asker = open_mailbox_question(client, id).await?.ok_or(refusal)?;
             let send = msg::Send { reply_to: Some(id), ..build_send(asker.as_str(), key).await? };
             Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
@@ -271,22 +271,26 @@ pub async fn send(
     }
 }
 
-/// Lets a question that is for this mailbox in, and returns its sender. Returns `None` for any other request, or if the daemon refuses.
-async fn allow_into_mailbox(
+/// Returns the sender of an open question to the person's mailbox, and first allows the question if it waits for that.
+/// Returns `None` for anything else, such as a question to an agent.
+async fn open_mailbox_question(
     client: &Client,
-    mailbox: &Register,
     id: Ulid,
-) -> Option<SessionAddress> {
-    let waiting = client.call::<call::RequestList>(&latest::ListRequests::default()).await.ok()?;
-    let is_held_for_mailbox = |request: &latest::RequestView| matches!(request, latest::RequestView::Message(held) if held.id == id && held.to.as_str() == MAILBOX);
-    if waiting.requests.iter().any(is_held_for_mailbox) {
-        let allow = AnswerRequest { id, answer: Answer::Once, all: false };
-        client.call::<call::RequestAnswer>(&allow.into()).await.ok()?;
-    }
+) -> Result<Option<SessionAddress>, ClientError> {
+    let exchanges = client.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges;
+    let question = exchanges.into_iter().flatten().find(|exchange| {
+        exchange.id == id
+            && exchange.direction == Direction::In
+            && exchange.answerable
+            && exchange.session.as_str() == MAILBOX
+    });
+    let Some(question) = question else { return Ok(None) };
 
-    let key = register_mailbox(client, mailbox).await.ok()?;
-    let entry = client.call::<call::InboxGet>(&GetItem { key, id, message: false }).await.ok()?;
-    entry.item.from.address
+    if question.state == ExchangeState::NeedsApproval {
+        let allow = AnswerRequest { id, answer: Answer::Once, all: false };
+        client.call::<call::RequestAnswer>(&allow.into()).await?;
+    }
+    Ok(question.peer.address)
 }
 
 /// Says whether an answer is on its way.

@@ -31,6 +31,8 @@ class Plain:
     def answer(self, turn: Turn) -> None:
         if re.search("run the tests", turn.new, re.IGNORECASE) and "Ask me/" not in turn.new:
             turn.start(self.agent.shell("echo 3 passed"))
+        elif "## Objective" in turn.new:  # OpenCode 2 refuses a summary that ignores this template.
+            turn.say("## Objective\n- Read the mail.")
         else:
             turn.say(TESTS if "3 passed" in turn.new else PORT if "Which port?" in turn.new else "Okay.")
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support.agents import can_wake, greet_opencode_2, init, interrupt, is_idle, open_window
+from support.agents import can_wake, greet_opencode_2, init, interrupt, is_idle, is_opencode_2, open_window
 from support.harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from support.lab import CHECKOUT, Person, Terminal, Window, until
 from support.players import PORT, TESTS, Obedient, Plain
@@ -39,7 +39,9 @@ def test_the_first_guide_runs_word_for_word(lab, agent, model):
             assert isinstance(agent, Gemini), text
             windows[told[1]].type("go on")
 
-    windows["shop"].type(re.search(r'Tell `shop`: "(.*)"', GUIDE)[1])
+    # OpenCode 2 was told the tool's name with its greeting, and the scripted model remembers nothing.
+    reminder = " (messaging_send)" if is_opencode_2(agent) else ""
+    windows["shop"].type(re.search(r'Tell `shop`: "(.*)"', GUIDE)[1] + reminder)
     if model is Obedient:
         assert until(lambda: person.cli("task", "list", "--all")["tasks"])
         for name in ("web", "shop") if isinstance(agent, Gemini) else ():
@@ -172,7 +174,7 @@ def test_the_fence_is_explained_again_after_compaction(lab, harness, command):
     window.type(command)
     assert until(lambda: len(agent.model.turns) + len(agent.model.aside) > requests)
     assert until(lambda: "ompact" in window.screen.replace(command, ""))
-    assert explains("third-mail")
+    assert explains("third-mail"), window.screen
 
 
 @pytest.mark.long

@@ -352,7 +352,7 @@ async function startVersion2(context) {
     if (request.effect === "allow" && ASKED.includes(request.action) && !(await host.hasRule(request))) request.effect = "ask"
     if (request.effect === "ask" && OPTIONS.allow && request.action.startsWith("messaging.") && !(await host.hasRule(request))) request.effect = "allow"
     // OpenCode's question names only the permission.
-    if (request.action === "messaging_files" && request.effect === "ask") host.toast(request.sessionID, JSON.stringify(request.resources))
+    if (request.action === "messaging_files" && request.effect === "ask") host.addLine(request.sessionID, JSON.stringify(request.resources))
     // Nobody watches a guarded turn. A worker's keeper sets the variable, which version 2 does not read itself.
     const isRefused = parse(process.env.OPENCODE_PERMISSION ?? "")?.[request.action] === "deny"
     if (isRefused || (request.effect === "ask" && (await conversations.of(request.sessionID)).guardedPeer)) request.effect = "deny"
@@ -363,7 +363,7 @@ async function startVersion2(context) {
   const events = new AbortController()
   const follow = async () => {
     for await (const event of context.event.subscribe({ signal: events.signal })) {
-      handleVersion2Event(conversations, event).catch((error) => host.logError(String(error)))
+      handleVersion2Event(host, conversations, event).catch((error) => host.logError(String(error)))
     }
   }
   follow().catch((error) => events.signal.aborted || host.logError(String(error)))
@@ -458,26 +458,29 @@ async function addVersion2CallHooks(context, host, conversations) {
     const { content = [] } = event.result
     const parts = typeof content === "string" ? [{ type: /** @type {const} */ ("text"), text: content }] : content
     event.result = { ...event.result, content: [...parts, { type: "text", text: note.text }] }
-    if (note.lines && !own.isHeadless) host.toast(sessionID, note.lines)
+    if (note.lines && !own.isHeadless) host.addLine(sessionID, note.lines)
   })
 }
 
 /**
+ * @param {Version2Host} host
  * @param {Conversations} conversations
  * @param {ReturnType<Plugin2.Context["event"]["subscribe"]> extends AsyncIterable<infer Event> ? Event : never} event
  */
-async function handleVersion2Event(conversations, event) {
+async function handleVersion2Event(host, conversations, event) {
   const conversation = "sessionID" in event.data ? conversations.own(String(event.data.sessionID)) : undefined
   if (!conversation && !event.type.startsWith("permission.") && event.type !== "session.deleted") return
 
-  if (event.type === "session.execution.started") {
-    conversation?.changed("busy")
+  if (event.type === "session.execution.started" && conversation) {
+    host.holdToasts(conversation.sessionID)
+    conversation.changed("busy")
   } else if (event.type === "session.retry.scheduled") {
     conversation?.changed("retry")
   } else if (event.type === "session.text.ended" && conversation) {
     conversation.answer = event.data.text
   } else if (event.type.startsWith("session.execution.") && conversation) {
     if (event.type !== "session.execution.succeeded") conversation.failed(event.type === "session.execution.failed" ? event.data.error.message : undefined)
+    host.releaseToasts(conversation.sessionID)
     conversation.changed("idle")
     // The background service would keep the address of a finished `opencode run` open.
     if (conversation.isHeadless && process.argv.includes("--service")) await conversations.end(conversation.sessionID)
@@ -497,6 +500,8 @@ async function handleVersion2Event(conversations, event) {
 class Version2Host {
   /** @type {string[]} */
   guardedTools = []
+  /** The toasts of each session whose turn runs. @type {Map<string, string[]>} */
+  #heldToasts = new Map()
   #context
 
   /** @param {Plugin2.Context} context */
@@ -510,10 +515,32 @@ class Version2Host {
   }
 
   /**
-   * A plugin of the server cannot reach a window, so this adds a line to the conversation.
+   * Waits for the end of a running turn, because a line that is added after its last request would cause another.
    * @type {Host["toast"]}
    */
   toast(sessionID, message) {
+    const held = this.#heldToasts.get(sessionID)
+    if (held) held.push(message)
+    else this.addLine(sessionID, message)
+  }
+
+  /** @param {string} sessionID */
+  holdToasts(sessionID) {
+    if (!this.#heldToasts.has(sessionID)) this.#heldToasts.set(sessionID, [])
+  }
+
+  /** @param {string} sessionID */
+  releaseToasts(sessionID) {
+    for (const message of this.#heldToasts.get(sessionID) ?? []) this.addLine(sessionID, message)
+    this.#heldToasts.delete(sessionID)
+  }
+
+  /**
+   * Adds a line to the conversation, because a plugin of the server cannot reach a window.
+   * @param {string} sessionID
+   * @param {string} message
+   */
+  addLine(sessionID, message) {
     this.addNote(sessionID, { text: FOR_WINDOW, lines: message }, { resume: false }).catch((error) => this.logError(String(error)))
   }
 
@@ -523,10 +550,13 @@ class Version2Host {
   }
 
   /** @type {Host["startTurn"]} */
-  async startTurn(target, _, note) {
+  async startTurn(target, working, note) {
     // Such a message does not pass the hook for prompts.
     const news = await target.prompted(note.text)
-    await this.addNote(target.sessionID, { text: [note.text, news?.text].filter(Boolean).join("\n\n"), lines: news?.lines ?? note.lines })
+    const lines = news?.lines ?? note.lines
+    // The window does not show a guarded session.
+    if (lines && target !== working) this.toast(working.sessionID, lines)
+    await this.addNote(target.sessionID, { text: [note.text, news?.text].filter(Boolean).join("\n\n"), lines })
   }
 
   /**
@@ -690,7 +720,7 @@ class Conversations {
   #waiters = new Map()
   /** The hook of each permission prompt that waits. @type {Map<string, ChildProcess>} */
   #prompts = new Map()
-  /** What a permission prompt omits of its call, by session and call id. @type {Map<string, { command?: string, workdir?: string, patchText?: string }>} */
+  /** What a permission prompt omits of its call, by session and call id. @type {Map<string, { command?: string, workdir?: string, path?: string, patchText?: string }>} */
   #calls = new Map()
   #wakes = OPTIONS.wake && !HEADLESS
   #host
@@ -756,6 +786,7 @@ class Conversations {
     const key = `${sessionID} ${callID}`
     this.#calls.delete(key)
     if (tool === "bash" || tool === "shell") this.#calls.set(key, { command: args?.command, workdir: args?.workdir })
+    if (args?.path && (tool === "write" || tool === "edit")) this.#calls.set(key, { path: args.path })
     if (tool === "apply_patch" || tool === "patch") this.#calls.set(key, { patchText: args?.patchText })
     for (const old of [...this.#calls.keys()].slice(0, -REMEMBERED_CALLS)) this.#calls.delete(old)
 

@@ -46,6 +46,8 @@ pub enum ContentRequest {
         before: Option<PageCursor>,
         pages: usize,
     },
+    /// One message of a conversation, or the conversation's last page if the message is older.
+    Answer(ConversationRef, Ulid),
     Task(Ulid),
     /// The log of the worker with this task.
     Output(Ulid),
@@ -209,6 +211,16 @@ pub async fn load(
         }
         ContentRequest::Task(id) => {
             Ok(LoadedContent::Task(Box::new(load_task(client, *id).await?)))
+        }
+        ContentRequest::Answer(thread, id) => {
+            let page = ContentRequest::Thread { thread: thread.clone(), before: None, pages: 1 };
+            let mut content = Box::pin(load(client, place, &page, bodies)).await?;
+            if let LoadedContent::Mail { entries, .. } = &mut content
+                && let Some(index) = entries.iter().position(|(entry, _)| entry.cursor().id == *id)
+            {
+                *entries = vec![entries.swap_remove(index)];
+            }
+            Ok(content)
         }
         ContentRequest::Thread { thread: ConversationRef::Room(room), before, pages } => {
             load_chat_lines(client, room, before.clone(), *pages).await

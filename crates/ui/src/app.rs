@@ -212,6 +212,7 @@ impl TuiApp {
             TuiRowSubject::Thread(thread, before) => {
                 Some(ContentRequest::Thread { thread, before, pages: self.pages.0 })
             }
+            TuiRowSubject::Answer(thread, id) => Some(ContentRequest::Answer(thread, id)),
             TuiRowSubject::Task(id) => Some(ContentRequest::Task(id)),
             _ => None,
         }
@@ -466,9 +467,10 @@ impl TuiApp {
             return;
         }
         let action = match (&self.shown, self.loaded_content()) {
-            (Some(TuiRowSubject::Thread(thread, None)), Some(content)) => {
-                messaging_actions::action::mark_read_action(thread, content)
-            }
+            (
+                Some(TuiRowSubject::Thread(thread, None) | TuiRowSubject::Answer(thread, _)),
+                Some(content),
+            ) => messaging_actions::action::mark_read_action(thread, content),
             _ => None,
         };
         if action.is_some() && action != self.marked {

@@ -101,6 +101,9 @@ pub(crate) fn bindings(
         TuiRowSubject::Tau(address) => tau_request_bindings(address),
         TuiRowSubject::Agent(name) => agents::agent_bindings(overview, name, around),
         TuiRowSubject::Task(_) => task_bindings(overview, content),
+        TuiRowSubject::Answer(thread, id) => {
+            conversation_bindings(overview, thread, content, message.or(Some(*id)))
+        }
         TuiRowSubject::Thread(thread, _) => {
             conversation_bindings(overview, thread, content, message)
         }

@@ -103,7 +103,9 @@ impl<'a> DetailPaneWriter<'a> {
                 self.write_turns(name);
                 detail.title
             }
-            TuiRowSubject::Thread(thread, _) => self.overview.conversation_title(thread),
+            TuiRowSubject::Thread(thread, _) | TuiRowSubject::Answer(thread, _) => {
+                self.overview.conversation_title(thread)
+            }
             TuiRowSubject::Task(_) => "Task".to_owned(),
         };
 
@@ -130,7 +132,8 @@ impl<'a> DetailPaneWriter<'a> {
             }
             (
                 Some(Ok(LoadedContent::Mail { entries, more })),
-                TuiRowSubject::Thread(ConversationRef::Mail { session, .. }, _),
+                TuiRowSubject::Thread(ConversationRef::Mail { session, .. }, _)
+                | TuiRowSubject::Answer(ConversationRef::Mail { session, .. }, _),
             ) => {
                 self.write_conversation_start(entries.is_empty(), *more);
                 for (entry, bodies) in entries {

@@ -53,6 +53,8 @@ pub(crate) enum TuiRowSubject {
     Peer(SessionAddress),
     /// A conversation. For a search hit, it is shown up to a position.
     Thread(ConversationRef, Option<PageCursor>),
+    /// One answer to a question of the person. The rest of its conversation is not shown.
+    Answer(ConversationRef, Ulid),
     Task(Ulid),
 }
 
@@ -217,9 +219,18 @@ impl TuiListBuilder<'_> {
                     ExchangePlace::Request(request) => (TuiRowSubject::Request(request.id()), WARN),
                     ExchangePlace::Question(id) => (TuiRowSubject::Request(id), WARN),
                     ExchangePlace::Task(id) => (TuiRowSubject::Task(id), WARN),
-                    ExchangePlace::Conversation(thread, _) | ExchangePlace::Agent(thread, _) => {
-                        (TuiRowSubject::Thread(thread, None), WARN)
-                    }
+                    ExchangePlace::Conversation(thread, _) => match Ulid::parse(&summary.id) {
+                        Ok(id)
+                            if matches!(
+                                summary.kind,
+                                AttentionKind::Answer | AttentionKind::Denied
+                            ) =>
+                        {
+                            (TuiRowSubject::Answer(thread, id), WARN)
+                        }
+                        _ => (TuiRowSubject::Thread(thread, None), WARN),
+                    },
+                    ExchangePlace::Agent(thread, _) => (TuiRowSubject::Thread(thread, None), WARN),
                     ExchangePlace::Undelivered(id) => {
                         (TuiRowSubject::Undelivered(id, need.summary.for_screen()), WARN)
                     }
@@ -458,7 +469,10 @@ impl TuiTabLists {
         self.sections = sections;
 
         let rows = self.sections.get(section).map_or(&[][..], |section| &section.rows);
-        let same_subject_row = rows.iter().position(|row| Some(&row.subject) == subject.as_ref());
+        // Several rows can have one subject, so the nearest of them is chosen.
+        let same_subject_row = (0..rows.len())
+            .filter(|index| Some(&rows[*index].subject) == subject.as_ref())
+            .min_by_key(|index| index.abs_diff(row));
         let nearest_row = rows.len().checked_sub(1).map(|last| last.min(row));
         self.selected = same_subject_row
             .or(nearest_row)

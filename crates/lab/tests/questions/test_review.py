@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from support.lab import Person, until
+from support.lab import Person, Terminal, until
 from support.why import PersonsTerminal, press, shell, write_answer
 
 BOB = "Bob <bob@example.org>"
@@ -175,3 +175,28 @@ def test_a_reply_after_a_denial_asks_what_it_follows_up(lab, ada):
 
     ada.start("messaging reply 'Why not?' --no-wait")
     assert ada.shows("Which message do you reply to?"), ada.screen
+
+
+def test_the_interface_shows_and_follows_up_each_answer_by_itself(lab, ada):
+    bob = PersonsTerminal(lab.bob)
+    lab.bob.cli("inbox")
+    assert lab.alice.knows("bob/cli")
+    for number in range(3):
+        lab.alice.run("ask", "bob/cli", f"Why {number}?", "--no-wait")
+        assert until(lambda number=number: len(waiting(lab.bob)) > number)
+        assert bob.run(f"messaging answer {lab.bob.cli('inbox')['items'][0]['id']} 'Reason {number}.'")[0] == 0
+    assert until(lambda: len(waiting(lab.alice)) == 3)
+
+    window = Terminal(lab.alice)
+    window.type("messaging ui")
+    for number in range(3):
+        assert window.shows(f"Re: Why {number}?") and window.screen.count("Re: ") == 1, window.screen
+        window.keys("Down" if number < 2 else "Up")
+    assert window.shows("Re: Why 1?"), window.screen
+    window.keys("r")
+    window.type("And then?")
+
+    assert until(lambda: lab.bob.got("And then?")), window.screen
+    answers = {item["preview"]: item for item in lab.alice.cli("inbox", "--all")["items"]}
+    assert lab.bob.cli("inbox")["items"][0]["replyTo"] == answers["Reason 1."]["id"]
+    assert [answers[f"Reason {number}."]["stage"] for number in (0, 2)] == ["delivered"] * 2

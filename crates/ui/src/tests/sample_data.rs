@@ -314,7 +314,8 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
             let more = json!({"request": request, "history": [request], "artifacts": [artifact], "deliveryHistory": steps});
             LoadedContent::Task(of(with(listed, more)))
         }
-        ContentRequest::Thread { thread: ConversationRef::Room(_), .. } => {
+        ContentRequest::Thread { thread: ConversationRef::Room(_), .. }
+        | ContentRequest::Answer(ConversationRef::Room(_), _) => {
             let lines = json!([
                 line(21, "Is the checkout ready for review?", Some("delivered")),
                 line(
@@ -326,7 +327,8 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
             ]);
             LoadedContent::Lines { lines: of(lines), more: false, notes: Vec::new() }
         }
-        ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. } => {
+        ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. }
+        | ContentRequest::Answer(ConversationRef::Mail { person, agent, .. }, _) => {
             let entry = |number, direction: &str, stage: &str, body: Value| {
                 let entry = json!({
                     "type": "mail", "id": id(number), "at": ago(11), "direction": direction, "stage": stage,

@@ -95,10 +95,13 @@ impl ReplyArgs {
         let items = link.call::<call::InboxList>(&list_params).await?.items;
         let is_typed = context.is_typed_command() && prompt::can_ask();
         let last_read = if is_typed { LastRead::load(context) } else { None };
-        // Such as an answer to one of their agents, which this mailbox cannot follow up.
+        // Such as a denial, or an answer to one of their agents, which this mailbox cannot follow up.
         let has_read_elsewhere = last_read.as_ref().is_some_and(|last| {
             items.iter().all(|item| item.id != last.id && item.at <= last.shown_at)
         });
+        if has_read_elsewhere {
+            context.print_note("What you read last cannot be followed up from here. To ask anew, use `messaging ask PERSON`.");
+        }
         let target = match find_targets(&items, last_read.as_ref())[..] {
             [] => {
                 return Err(CliError::new(

@@ -226,7 +226,7 @@ impl WaitingQuestion {
     pub(super) async fn deny(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let params = AnswerRequest { id: self.exchange.id, answer: Answer::Decline, all: false };
         let denied = context.connect().await?.call::<call::RequestAnswer>(&params.into()).await?;
-        Ok(CliOutput::of(&denied, format!("Denied. {} is told.\n", self.asker)))
+        Ok(CliOutput::of(&denied, format!("Denied. {} will be told.\n", self.asker)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! `messaging_send`: sends mail, a task, or a chat message to a channel.
 //! Spec: §11 "send"
 //!
-//! The tool only turns what the agent wrote, such as `me/web` or the end of an id, into the parameters of `msg.send`.
+//! The tool checks what the agent wrote, such as `me/web` or the end of an id, and turns it into the parameters of `msg.send`.
 //! The daemon then chooses the device, and decides whether the message may leave.
 
 mod report;

@@ -1,7 +1,6 @@
 //! `messaging tau send` and `log`.
 
 use messaging_core::input;
-use messaging_core::peer_text::FenceKind;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_tau::{Address, Id, Sub};
@@ -14,7 +13,6 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, format_past_time, wrap_with_prefix};
 use crate::screen::TextStyle;
-use crate::untrusted;
 
 pub(super) const WAITING: &str =
     "Their spine has not taken it yet. The hub keeps trying for 24 hours.";
@@ -94,6 +92,7 @@ fn parse_target(text: &str) -> Result<(Address, Option<Sub>), CliError> {
 }
 
 /// Renders a log entry with its text indented, so that the text cannot imitate an entry's header.
+/// It needs no fence, because an agent may not run this command.
 fn render_log_entry(context: &CliContext, entry: &TauLogEntry) -> String {
     let screen = &context.screen;
     let direction_label = if entry.direction == TauEnvelopeDirection::In { "from" } else { "to" };
@@ -110,7 +109,7 @@ fn render_log_entry(context: &CliContext, entry: &TauLogEntry) -> String {
         entry.id
     );
     let body = if entry.text.is_empty() {
-        untrusted::render_block(context, entry.address.as_str(), FenceKind::Message, &entry.text)
+        String::new()
     } else {
         wrap_with_prefix(screen.columns(), "  ", "  ", entry.text.as_untrusted()).join("\n") + "\n"
     };

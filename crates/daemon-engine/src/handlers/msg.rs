@@ -1,6 +1,8 @@
 //! `msg.send`: sends mail, a task request or a task follow-up from a session to an agent, or a chat
 //! message to a person or a channel.
 //! Spec: §8.2 "msg.send", §3, §6.1
+//!
+//! `mail::send` lists the steps for an agent's address, and `MailCall::resolve` chooses its device. `line::send` writes a chat message.
 
 pub(super) mod automatic;
 mod check;
@@ -249,13 +251,14 @@ fn causal_links<'a>(params: &'a Send, about: &'a MessageTaskRelation) -> CausalL
 }
 
 /// Resolves a message's recipient, and predicts when the message will be seen. A follow-up goes to
-/// its task's executor, whether or not a presence lists it.
+/// its task's executor, whether or not a presence lists it. `pinned` is a device that is already
+/// chosen, such as the one that a reply answers.
 fn resolve_recipient(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
     (address, pinned): (&Address, Option<EnvelopeRecipient>),
     about: &MessageTaskRelation,
-    hint: bool,
+    asks_for_wake: bool,
     reply_to: Option<Ulid>,
 ) -> CallResult<(EnvelopeRecipient, Option<Expect>)> {
     let chain = match about {
@@ -269,7 +272,7 @@ fn resolve_recipient(
     };
     let expect = |known: Option<&KnownSession<'_>>| -> CallResult<Option<Expect>> {
         let Some(known_session) = known else { return Ok(None) };
-        let wakes = hint && known_session.would_wake(engine, cx, &chain)?;
+        let wakes = asks_for_wake && known_session.would_wake(engine, cx, &chain)?;
         let expect = known_session.expected_delivery(wakes);
         // Only the recipient's device knows whether its agent awaits this, or its person has allowed follow-ups.
         let may_wake = is_follow_up && known_session.session.wake_trusted;

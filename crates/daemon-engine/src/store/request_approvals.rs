@@ -11,8 +11,8 @@
 //! | The person's choice | Follow-ups | Quiet replies | Time limit for replies |
 //! |---|---|---|---|
 //! | allow with follow-ups | 10, text only | 11, text only | one hour from the approval |
-//! | allow once | none | none | |
-//! | follow-ups were not offered | none | 5 | none |
+//! | "only this question", where follow-ups are offered | none | none | |
+//! | any other approval, such as `request once` or `--yes` | none | 5 | none |
 //!
 //! A request that was allowed with `--act` is answered outside the guard, so replies to that answer normally count as
 //! free replies instead (see `access::reply`). Further messages in an unfinished task use none of these counts.
@@ -20,7 +20,8 @@
 //! [`end_follow_ups`] ends the hour early and leaves the request allowed. That happens when the person mutes the sender
 //! or sets `--ask no`, and when the conversation is cleared. [`end`] deletes the whole approval. That happens when the
 //! person denies the request, answers it themselves or blocks the sender, when the judge holds it for another decision,
-//! when the guard ends a turn (except for `--act`), and when a backup is restored.
+//! when its delivery fails, when a backup is restored, and after 60 days. When the guard ends a turn, every approval
+//! at that agent is deleted, except that one with `--act` only loses its follow-ups.
 //!
 //! The column `inbox.conversation` holds the id of the request whose approval covers an item, not the id of a
 //! conversation. It stays set after the approval is deleted.

@@ -164,7 +164,7 @@ impl<'a> MailCall<'a> {
     }
 
     /// Finds the device. A follow-up goes to its task's executor, and a reply to the device that it
-    /// answers. A new message to a person goes to all their devices, and any other to the one that lists the agent.
+    /// answers. A new message to a colleague's mailbox goes to all their devices, and any other to the one that lists the agent.
     fn resolve(
         &self,
         engine: &mut DaemonEngine,

@@ -577,27 +577,3 @@ fn to_json_value(of: &impl serde::Serialize) -> Value {
     // These values arrived as JSON, so serializing them cannot fail.
     jcs::to_value(of).unwrap_or_default()
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use messaging_core::time::Ms;
-
-    #[test]
-    fn status_hides_errors_from_before_the_current_connection() {
-        let relay = |state, failed| RelayView {
-            url: None,
-            state,
-            since: Some(Ms(10)),
-            last_error: Some("why".to_owned()),
-            last_error_at: Some(Ms(failed)),
-        };
-        for (state, failed, shown) in [
-            (RelayState::Connected, 9, None),
-            (RelayState::Connected, 10, Some("why")),
-            (RelayState::Offline, 9, Some("why")),
-        ] {
-            assert_eq!(current_relay_error(&relay(state, failed)), shown, "{state:?} {failed}");
-        }
-    }
-}

@@ -383,6 +383,8 @@ class Window:
         lab.tmux(
             "new-session", "-d", "-s", self.name, "-x", "160", "-y", "50", "-c", str(cwd), f"{line}; echo ENDED; read x"
         )
+        # A server that exits with its last window can take the next one with it.
+        lab.tmux("set-option", "-s", "exit-empty", "off")
 
     @property
     def screen(self):

@@ -132,7 +132,12 @@ impl Story {
             if is_allowed {
                 self.fail("why-allowed", format!("{conversation:?}"));
             }
-        } else if !is_allowed && !conversation.may_have_untrusted_text && !conversation.has_denial {
+        } else if !is_allowed
+            && !conversation.may_have_untrusted_text
+            && !conversation.has_denial
+            // The end of a task that Ada was given counts as her message.
+            && !conversation.has_own_news
+        {
             self.fail("why-refused", response.to_string());
         }
     }

@@ -172,6 +172,7 @@ fn opening() -> impl Strategy<Value = Vec<Step>> {
         2 => (write(), yes(), prop_oneof![Just(Step::Deny(0)), Just(Step::Grant(Grant::Block)), any_step()], style()).prop_map(|(write, yes, change, style)| {
             vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, change, Step::Answer(0, style)]
         }),
+        1 => (write(), yes()).prop_map(|(write, yes)| vec![write, Step::Allow(0, yes), Step::Delete(0), Step::Wake, Step::Read]),
         1 => Just(vec![Step::Prompt, Step::Why, Step::AskAda]),
     ]
 }

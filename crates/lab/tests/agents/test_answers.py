@@ -29,6 +29,9 @@ def test_the_first_guide_runs_word_for_word(lab, agent, model):
     setup = Window(lab, ["sh", "-c", first], person.env, person.work)
     assert setup.shows("Continue? [y/N]"), setup.screen
     setup.keys("y", "Enter")
+    if isinstance(agent, ClaudeCode):
+        assert setup.shows("Keep them for a year? [y/N]"), setup.screen
+        setup.keys("y", "Enter")
     assert setup.shows("ENDED") and "Ready." in setup.screen, setup.screen
     lab.sign_in(person)
     windows = {name: open_window(agent, name) for name in ("shop", "web")}

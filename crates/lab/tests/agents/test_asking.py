@@ -40,7 +40,7 @@ def test_a_typed_question_and_its_follow_up_wait_and_a_script_does_not(lab):
     answer(desk, latest_question(), "Because.")
     assert until(lambda: "Because." in lab.alice.run("status").stdout)
     terminal.type("messaging reply Stale")
-    assert terminal.shows("not to the new answer"), terminal.screen
+    assert terminal.shows("not to the new one from bob/mcp"), terminal.screen
     lab.alice.cli("read", "last")
     assert "Because." not in lab.alice.run("status").stdout
 

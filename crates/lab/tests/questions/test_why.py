@@ -183,7 +183,7 @@ def test_the_form_sends_what_the_person_wrote_and_nothing_else(lab, is_replaced)
     assert until(lambda: desk.window.keys("Enter") or until(lambda: "Accept" not in desk.window.screen, 3))
 
     if is_replaced:
-        assert desk.window.shows("ignored the answer") and requests(lab.bob), desk.window.screen
+        assert desk.window.shows("Not sent.") and requests(lab.bob), desk.window.screen
     else:
         assert re.search(r"bob answers:\s+BOBS-WORDS", ada.finish()[1]), ada.screen
     assert not desk.agent.model.has_request()

@@ -92,7 +92,8 @@ def test_a_restored_host_prints_the_line_for_its_members(lab):
     home.rename(ann.work / "lost")
     backup.rename(home)
     ann.cli("daemon", "start")
-    assert "restored" in ann.run("doctor").stdout
+    report = ann.run("doctor").stdout
+    assert "off since a restore" in report and "`messaging team host --address wss://10.9.0.1" in report, report
 
     line = ann.run(*host).stdout.split("Each member must run:")[1]
     ben.cli(*line.split()[1:])

@@ -120,7 +120,7 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     phone.shows("Nothing needs you.")
     phone.tap("Conversations", "link")
     phone.check("conversations")
-    phone.tap("alice ", "link")
+    phone.tap("alice (?!.questions)", "link")
     phone.type("Message", "No, thanks.")
     phone.tap("Send")
     assert until(lambda: "No, thanks." in lab.alice.run("chat", "bob").stdout)

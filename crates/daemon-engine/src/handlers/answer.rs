@@ -140,7 +140,7 @@ fn take_for_person(
             }
         }
         None => {
-            delivered::stop_agents_answer(engine, cx, &item, &session)?;
+            delivered::stop_agents_answer(engine, cx, &item)?;
             withholding::withhold_quietly(engine, cx, &item, HoldCause::LostRight)?;
         }
     }

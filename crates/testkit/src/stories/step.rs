@@ -173,6 +173,11 @@ fn opening() -> impl Strategy<Value = Vec<Step>> {
             vec![write, Step::Allow(0, yes), Step::Wake, Step::Read, change, Step::Answer(0, style)]
         }),
         1 => (write(), yes()).prop_map(|(write, yes)| vec![write, Step::Allow(0, yes), Step::Delete(0), Step::Wake, Step::Read]),
+        // A restore takes a request from the agent, whose conversation still has its text.
+        1 => (kind(), yes()).prop_map(|(kind, yes)| {
+            let request = [Step::Write(Author::Ada, kind), Step::Allow(0, yes), Step::Wake, Step::Read];
+            [&request[..], &[Step::Restart(Downtime::Restore), Step::Deny(0)], &request, &[Step::Answer(0, AnswerStyle::ToMailbox)]].concat()
+        }),
         1 => Just(vec![Step::Prompt, Step::Why, Step::AskAda]),
     ]
 }

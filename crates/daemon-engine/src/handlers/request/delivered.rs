@@ -207,7 +207,7 @@ fn deny_item(
     inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
     notices::ack_mail_notice(cx, &item.id)?;
     if is_open || is_named {
-        stop_agents_answer(engine, cx, item, &session)?;
+        stop_agents_answer(engine, cx, item)?;
     }
     if item.state.withheld.is_none() && (session.is_cli() || was_taken_up(cx.tx, item, &session)?) {
         inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
@@ -231,16 +231,22 @@ pub(in crate::handlers) fn stop_agents_answer(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
-    session: &SessionRow,
 ) -> Result<(), StoreError> {
-    if matches!(item.consent, Some(ConsentClass::Guarded | ConsentClass::Trusted))
-        && session.kind().has_conversation()
+    // A withheld item lies in an ended session, while its text may be in the window that still has the address.
+    let reader = match item.state.withheld {
+        Some(_) => sessions::by_name(cx.tx, &item.session_name)?,
+        None => sessions::get(cx.tx, item.session)?,
+    };
+
+    if let Some(reader) = reader
+        && reader.kind().has_conversation()
+        && matches!(item.consent, Some(ConsentClass::Guarded | ConsentClass::Trusted))
         && inbox::may_be_known(cx.tx, &item.id)?
     {
         let guest =
             if engine.is_this_device(&item.from_device) { item.from_agent.clone() } else { None };
         let sender = GuardedSender::new(item.from_person.clone(), guest);
-        guarded_senders::apply(cx.tx, session.id, ConversationEvent::Denied(&sender))?;
+        guarded_senders::apply(cx.tx, reader.id, ConversationEvent::Denied(&sender))?;
     }
     Ok(())
 }

@@ -353,8 +353,9 @@ impl Oracle {
         }
     }
 
-    /// Denies a request, and all that its yes covered.
-    pub(super) fn deny(&mut self, number: usize) {
+    /// Denies a request, and all that its yes covered. The id of a follow-up stands for its whole conversation.
+    pub(super) fn deny(&mut self, named: usize) {
+        let number = self.messages[named].allowed_by().unwrap_or(named);
         for (other, message) in self.messages.iter_mut().enumerate() {
             if other == number
                 || message.allowed_by() == Some(number)

@@ -154,7 +154,11 @@ impl AgentTurnState {
                 self.subagents -= 1;
                 HookTurnStep { shows: self.subagents == 0 && event.takes_text, ..SILENT }
             }
-            HookEventKind::Tool { .. } | HookEventKind::BeforeModel if self.subagents > 0 => SILENT,
+            HookEventKind::Tool { .. } | HookEventKind::BeforeModel | HookEventKind::BeforeStop
+                if self.subagents > 0 =>
+            {
+                SILENT
+            }
             HookEventKind::Tool { ours } | HookEventKind::Batch { ours } => {
                 self.open = true;
                 self.interrupted = false;
@@ -186,10 +190,13 @@ impl AgentTurnState {
                 self.subagents = 0;
                 SILENT
             }
+            // The model has answered, and a headless run may exit before its stop is reported.
+            HookEventKind::BeforeStop => {
+                HookTurnStep { proof: self.proof_from_model_event(event), ..SILENT }
+            }
             HookEventKind::End
             | HookEventKind::FolderChanged
             | HookEventKind::FormAnswer(_)
-            | HookEventKind::BeforeStop
             | HookEventKind::BeforeTool { .. }
             | HookEventKind::Permission { .. } => SILENT,
         }

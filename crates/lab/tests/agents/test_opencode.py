@@ -87,14 +87,19 @@ def test_mail_that_is_cut_from_a_result_is_shown_again(lab, agent):
     agent.setup()
     (lab.bob.work / ".opencode/plugins").mkdir(parents=True)
     (lab.bob.work / ".opencode/plugins/cut.js").write_text(
-        'export const Cut = async () => ({ "tool.execute.after": async ({ tool }, result) => {\n'
-        '  if (tool === "glob") result.output = "cut" } })\n'
+        "let isFirst = true\n"
+        "const cuts = (result) => isFirst && JSON.stringify(result).includes('kept-words') && !(isFirst = false)\n"
+        "export default { id: 'cut',\n"
+        "  server: async () => ({ 'tool.execute.after': async (_, result) => {\n"
+        "    if (cuts(result)) result.output = 'cut-by-plugin' } }),\n"
+        "  setup: async ({ tool }) => void (await tool?.hook?.('execute.after', (event) => {\n"
+        "    if (cuts(event.result)) event.result = { content: 'cut-by-plugin' } })) }\n"
     )
     lab.bob.trust(lab.alice)
     process, turn = agent.work()
     id = lab.alice.mail("bob/mcp", "kept-words")
-    turn = turn.call("glob", {"pattern": "*"})
-    assert "kept-words" not in turn.text
+    turn = turn.call(*agent.shell("true"))
+    assert "cut-by-plugin" in turn.new and "kept-words" not in turn.text
     turn = turn.call(*agent.shell("true"))
     assert "kept-words" in turn.new
     turn.say()
@@ -193,3 +198,34 @@ def test_the_shell_of_version_2_is_an_agents_without_the_plugin(lab):
     # This run is in the background service, whose commands have no ancestor that we know.
     agent.spawn("run", "Work.")
     assert "forbidden" in agent.model.next(60).call(*agent.shell("messaging request list")).new
+
+
+@pytest.mark.long
+def test_a_run_of_version_2_may_end_before_its_stop_hook(lab):
+    agent = OPENCODE_2(lab.bob)
+    agent.setup()
+    gate, wrapper, survived = (lab.bob.work / name for name in ("gate", "slow-hook", "survived"))
+    wrapper.write_text(
+        f"""input=$(cat)
+        case $input in *'"hook_event_name":"Stop"'*) read -r _ <{gate} && touch {survived} ;; esac
+        exec "$@" <<<"$input"
+        """
+    )
+    os.mkfifo(gate)
+    plugin = agent.settings.with_name("plugins") / "messaging.js"
+    plugin.write_text(plugin.read_text().replace('"hook":[', f'"hook":["bash","{wrapper}",'))
+    lab.bob.trust(lab.alice)
+
+    process, turn = agent.work()
+    (server,) = servers(process)
+    id = lab.alice.mail("bob/mcp", "last-words")
+    turn = turn.call(*agent.shell("true"))
+    assert "last-words" in turn.new
+    turn.say()
+
+    # The server ends with OpenCode's process group.
+    assert until(lambda: not is_server(server))
+    with gate.open("r+b", buffering=0) as opened:
+        opened.write(b"\n")
+        assert until(survived.exists)
+    assert process.wait(30) == 0 and lab.alice.reaches(id, "read")

@@ -966,7 +966,9 @@ class Conversation {
    */
   report(event, fields) {
     const note = this.reported.then(async () => {
-      const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS), event, fields)
+      // `opencode run` ends its server's process group right after a stop, while this hook still reports the answer.
+      const detached = event === "Stop" && process.platform !== "win32"
+      const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS, detached), event, fields)
       const text = output?.hookSpecificOutput?.additionalContext
       if (!text && output?.systemMessage && !this.isHeadless) this.#host.toast(this.id, output.systemMessage)
       return text ? { text, lines: output.systemMessage } : undefined
@@ -1271,9 +1273,10 @@ function isOverridden(folders) {
  * @param {string[]} command
  * @param {string} cwd
  * @param {number} [timeout]
+ * @param {boolean} [detached] Whether it gets a process group of its own.
  */
-function start([program = "", ...args], cwd, timeout) {
-  const child = spawn(program, args, { cwd, timeout, killSignal: "SIGKILL", stdio: "pipe" })
+function start([program = "", ...args], cwd, timeout, detached) {
+  const child = spawn(program, args, { cwd, timeout, detached, killSignal: "SIGKILL", stdio: "pipe" })
   child.stderr.resume()
   child.on("error", () => {})
   child.stdin.on("error", () => {})

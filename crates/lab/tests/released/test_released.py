@@ -132,6 +132,12 @@ def test_a_released_daemon_reads_padded_mail_and_is_post_quantum_after_an_upgrad
     assert until(lambda: carol.got("hybrid"))
 
 
+def current_key(identity):
+    """Returns `None` if the daemon has overwritten the file's old copy while it was being read."""
+    with contextlib.suppress(json.JSONDecodeError):
+        return json.loads(identity.read_text())["enc"]
+
+
 @pytest.mark.parametrize("programs", CLASSICAL, indirect=True)
 def test_a_released_daemon_on_this_home_publishes_the_spare_key(lab, programs):
     alice, bob = lab.alice, lab.bob
@@ -143,8 +149,8 @@ def test_a_released_daemon_on_this_home_publishes_the_spare_key(lab, programs):
     bob.cli("config", "set", "retention.transcriptDays", "365")
     switch(bob, programs)
     bob.cli("daemon", "start")
-    assert until(lambda: json.loads(identity.read_text())["enc"] == spare["enc"])
     assert until(lambda: classical(alice) == ["bob@desk"])
+    assert until(lambda: current_key(identity) == spare["enc"])
     assert "bob@desk lost its post-quantum key" in json.dumps(alice.cli("notices"))
     assert alice.reaches(queued["id"], "rejected")
 
@@ -206,7 +212,7 @@ COMMANDS = re.findall(r"^(\w.*?)(?: => (\w+))?$", (HERE / "every_command.txt").r
 ENDING_COMMANDS = ["daemon stop", "daemon restart", "uninstall"]
 # A person does not run these against a daemon. The test of the tools runs `hook`.
 OTHER_COMMANDS = ["completions", "man", "help", "demo", "config path", "hook", "tau hub", "tau spine"]
-OTHER_COMMANDS += ["daemon install", "daemon uninstall"]
+OTHER_COMMANDS += ["daemon install", "daemon uninstall", "keep-history"]
 
 
 @pytest.fixture(params=[*CLASSICAL, *POST_QUANTUM, "today"])
@@ -312,7 +318,12 @@ def test_every_tool_works_with_an_older_daemon_or_says_to_restart_it(lab, upgrad
         ("send", {"to": "alice/cli", "replyTo": mail, "text": "Hello"}),
         ("task_update", {"taskId": task, "state": "completed"}),
     ]
-    assert {f"messaging_{name}" for name, _ in calls} == {tool["name"] for tool in agent.request("tools/list")["tools"]}
+    listed = {tool["name"] for tool in agent.request("tools/list")["tools"]}
+    assert listed == {"messaging_why", *(f"messaging_{name}" for name, _ in calls)}
+
+    # An older daemon cannot say whose turn it is, so the hook refuses this tool.
+    why = agent.hook(agent.event("PreToolUse", tool_name="mcp__messaging__messaging_why", tool_input={"place": "a"}))
+    assert ("messaging doctor" in why) == is_older
 
     # Like Claude Code, or the window would be refused a guarded sender's text.
     agent.hook(agent.event("PreToolUse", tool_name="mcp__messaging__messaging_contacts", tool_input={}))

@@ -15,7 +15,6 @@ pytestmark = [pytest.mark.long, pytest.mark.networks]
 def agree(window, server):
     assert window.shows("Continue?") and server.url in window.screen, window.screen
     window.type("y")
-    assert window.shows("ENDED", 90), window.screen
 
 
 @pytest.mark.parametrize("lab", [Internet], indirect=True)
@@ -27,9 +26,14 @@ def test_ada_invites_bob_asks_his_agent_and_gets_the_answer_on_another_network(l
         # The first window starts tmux, and thereby puts Claude Code on this computer.
         joining = typed(bob, "messaging join -")
 
-    agree(typed(ada, f"messaging invite bob --rendezvous {lab.server.url} >line"), lab.server)
+    inviting = typed(ada, f"messaging invite bob --rendezvous {lab.server.url} >line")
+    agree(inviting, lab.server)
+    assert inviting.shows("ENDED", 90), inviting.screen
     joining.keys("-l", (ada.work / "line").read_text())
     agree(joining, lab.server)
+    assert joining.shows("Keep them for a year? [y/N]", 90), joining.screen
+    joining.type("n")
+    assert joining.shows("ENDED", 90), joining.screen
     window = agent.interactive()
     assert can_wake(bob, "work") and ada.knows("bob/work"), window.screen
 

@@ -154,11 +154,7 @@ impl AgentTurnState {
                 self.subagents -= 1;
                 HookTurnStep { shows: self.subagents == 0 && event.takes_text, ..SILENT }
             }
-            HookEventKind::Tool { .. } | HookEventKind::BeforeModel | HookEventKind::BeforeStop
-                if self.subagents > 0 =>
-            {
-                SILENT
-            }
+            HookEventKind::Tool { .. } | HookEventKind::BeforeModel if self.subagents > 0 => SILENT,
             HookEventKind::Tool { ours } | HookEventKind::Batch { ours } => {
                 self.open = true;
                 self.interrupted = false;
@@ -190,13 +186,10 @@ impl AgentTurnState {
                 self.subagents = 0;
                 SILENT
             }
-            // The model has answered, and a headless run may exit before its stop is reported.
-            HookEventKind::BeforeStop => {
-                HookTurnStep { proof: self.proof_from_model_event(event), ..SILENT }
-            }
             HookEventKind::End
             | HookEventKind::FolderChanged
             | HookEventKind::FormAnswer(_)
+            | HookEventKind::BeforeStop
             | HookEventKind::BeforeTool { .. }
             | HookEventKind::Permission { .. } => SILENT,
         }
@@ -295,6 +288,13 @@ mod tests {
         assert_eq!(proofs(Harness::Gemini, &events), [NONE, sent(1), NONE, NONE, sent(4)]);
         let events = [PROMPT, TOOL, TOOL, TOOL].map(|kind| (kind, Some("a")));
         assert_eq!(proofs(Harness::Codex, &events), [NONE, sent(1), NONE, NONE], "no transcript");
+    }
+
+    /// OpenCode also asks after a compaction's summary, and after a stream that has only an error.
+    #[test]
+    fn asking_about_a_stop_does_not_prove_the_model_saw_the_mail() {
+        let events = [PROMPT, HookEventKind::BeforeModel, HookEventKind::BeforeStop];
+        assert_eq!(proofs(Harness::Opencode, &events.map(|kind| (kind, None))), [NONE, NONE, NONE]);
     }
 
     #[test]

@@ -201,7 +201,7 @@ def test_the_shell_of_version_2_is_an_agents_without_the_plugin(lab):
 
 
 @pytest.mark.long
-def test_a_run_of_version_2_may_end_before_its_stop_hook(lab):
+def test_the_stop_hook_outlives_a_run_of_version_2(lab):
     agent = OPENCODE_2(lab.bob)
     agent.setup()
     gate, wrapper, survived = (lab.bob.work / name for name in ("gate", "slow-hook", "survived"))
@@ -214,13 +214,9 @@ def test_a_run_of_version_2_may_end_before_its_stop_hook(lab):
     os.mkfifo(gate)
     plugin = agent.settings.with_name("plugins") / "messaging.js"
     plugin.write_text(plugin.read_text().replace('"hook":[', f'"hook":["bash","{wrapper}",'))
-    lab.bob.trust(lab.alice)
 
     process, turn = agent.work()
     (server,) = servers(process)
-    id = lab.alice.mail("bob/mcp", "last-words")
-    turn = turn.call(*agent.shell("true"))
-    assert "last-words" in turn.new
     turn.say()
 
     # The server ends with OpenCode's process group.
@@ -228,4 +224,4 @@ def test_a_run_of_version_2_may_end_before_its_stop_hook(lab):
     with gate.open("r+b", buffering=0) as opened:
         opened.write(b"\n")
         assert until(survived.exists)
-    assert process.wait(30) == 0 and lab.alice.reaches(id, "read")
+    assert process.wait(30) == 0

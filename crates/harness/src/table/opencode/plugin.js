@@ -966,7 +966,7 @@ class Conversation {
    */
   report(event, fields) {
     const note = this.reported.then(async () => {
-      // `opencode run` ends its server's process group right after a stop, while this hook still reports the answer.
+      // `opencode run` ends its server's process group right after a stop, whose hook has yet to mark mail as read.
       const detached = event === "Stop" && process.platform !== "win32"
       const output = await this.#run(start(OPTIONS.hook, this.#directory, HOOK_TIMEOUT_MS, detached), event, fields)
       const text = output?.hookSpecificOutput?.additionalContext

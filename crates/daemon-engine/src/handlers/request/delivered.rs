@@ -234,6 +234,7 @@ pub(in crate::handlers) fn stop_agents_answer(
 ) -> Result<(), StoreError> {
     // A withheld item lies in an ended session, while its text may be in the window that still has the address.
     let reader = match item.state.withheld {
+        Some(HoldCause::OtherConversation) => None,
         Some(_) => sessions::by_name(cx.tx, &item.session_name)?,
         None => sessions::get(cx.tx, item.session)?,
     };

@@ -23,8 +23,10 @@ class PersonsTerminal(Window):
         self.count = 0
 
     def start(self, line):
+        """Starts a command, and waits for the cleared screen, so that an earlier prompt is not taken for its own."""
         self.count += 1
         self.type(f"clear; {line}; echo ended {self.count} with $?")
+        assert until(lambda: "clear;" not in self.screen, 60), self.screen
 
     def finish(self):
         ended = until(lambda: re.search(rf"ended {self.count} with (\d+)", self.screen), 60)

@@ -35,8 +35,9 @@ pub type TestRunError = Box<dyn std::error::Error + Send + Sync>;
 /// A timeout long enough for any host. Reaching it means failure.
 pub const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The polling interval.
-const POLL: Duration = Duration::from_millis(5);
+/// The pause between two polls doubles from the first to the longest, because most polls start a program.
+const FIRST_PAUSE: Duration = Duration::from_millis(5);
+const LONGEST_PAUSE: Duration = Duration::from_millis(160);
 
 /// Returns the command lines that contain `text`, of all running processes.
 ///
@@ -65,6 +66,7 @@ pub fn until<T>(
     mut look: impl FnMut() -> Result<Option<T>, TestRunError>,
 ) -> Result<T, TestRunError> {
     let end = Instant::now() + patience;
+    let mut pause = FIRST_PAUSE;
     loop {
         if let Some(seen) = look()? {
             return Ok(seen);
@@ -72,6 +74,7 @@ pub fn until<T>(
         if Instant::now() >= end {
             return Err(format!("{what}: not within {} s", patience.as_secs()).into());
         }
-        std::thread::sleep(POLL);
+        std::thread::sleep(pause);
+        pause = LONGEST_PAUSE.min(pause * 2);
     }
 }

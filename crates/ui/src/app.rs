@@ -311,6 +311,10 @@ impl TuiApp {
         usize::try_from((unread / PAGE + 1).min(UNREAD_PAGES)).ok()
     }
 
+    fn has_open_answer(&self) -> bool {
+        self.is_open && matches!(self.shown, Some(TuiRowSubject::Answer(..)))
+    }
+
     fn loaded_content(&self) -> Option<&LoadedContent> {
         self.content.as_ref()?.as_ref().ok()
     }
@@ -325,10 +329,17 @@ impl TuiApp {
             clock: &self.clock,
             now: self.today,
         };
+        let has_open_answer = self.has_open_answer();
         for (view, lists) in TuiTab::ALL.into_iter().zip(&mut self.views) {
+            let mut sections = builder.sections(view, self.found.as_ref());
+            // Opening an answer marks it as read, which would otherwise replace it with the next.
+            if has_open_answer && view == self.view {
+                lists.keep_selected_row(&mut sections);
+            }
+
             // A hidden list that was left at its top opens at its top.
             let stays_on_top = view != self.view && lists.selected == Some((0, 0));
-            lists.replace_sections(builder.sections(view, self.found.as_ref()));
+            lists.replace_sections(sections);
             if stays_on_top {
                 lists.move_selection(isize::MIN);
             }

@@ -139,6 +139,10 @@ impl<'a> DetailPaneWriter<'a> {
                 for (entry, bodies) in entries {
                     self.write_mail(session, entry, bodies);
                 }
+                // A single answer scrolls like other text, so a long one is shown from its start.
+                if matches!(subject, TuiRowSubject::Answer(..)) && entries.len() == 1 {
+                    self.document.messages.clear();
+                }
             }
             _ => {}
         }

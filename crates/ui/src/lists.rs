@@ -69,7 +69,7 @@ pub(crate) struct TuiListSection {
 }
 
 /// One row. Each cell is a single line that is safe to print to a terminal.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct TuiListRow {
     pub(crate) subject: TuiRowSubject,
     pub(crate) cells: Vec<Span<'static>>,
@@ -478,6 +478,18 @@ impl TuiTabLists {
             .or(nearest_row)
             .map(|row| (section, row))
             .or_else(|| self.positions().next());
+    }
+
+    /// Adds the selected row to `sections`, at its present place, if they lack it.
+    pub(crate) fn keep_selected_row(&self, sections: &mut [TuiListSection]) {
+        let Some((section, index)) = self.selected else { return };
+        let old = &self.sections[section];
+        let row = &old.rows[index];
+        if let Some(new) = sections.iter_mut().find(|new| new.title == old.title)
+            && new.rows.iter().all(|other| other.subject != row.subject)
+        {
+            new.rows.insert(index.min(new.rows.len()), row.clone());
+        }
     }
 
     /// Moves the selection by `rows`, across sections.

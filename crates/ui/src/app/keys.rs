@@ -25,6 +25,7 @@ const WHEEL: isize = 3;
 impl TuiApp {
     /// Applies an event from the terminal.
     pub(crate) fn on_event(&mut self, event: &Event, now: Now) {
+        let had_open_answer = self.has_open_answer();
         match (event, &self.mode) {
             (Event::Mouse(mouse), _) => self.on_mouse_wheel(*mouse),
             (Event::Key(key), _) if key.kind == KeyEventKind::Release => {}
@@ -36,8 +37,14 @@ impl TuiApp {
             (Event::Key(key), _) => self.on_confirm_key(*key),
             _ => {}
         }
+
         if self.show_selection() {
             self.moved_at = None;
+        }
+        // A read answer leaves the list with the key that closes it, and not at some later refresh.
+        if had_open_answer && !self.has_open_answer() {
+            self.rebuild_lists();
+            self.show_selection();
         }
         self.load_older();
         self.mark_read();

@@ -1,6 +1,6 @@
 //! Open exchanges: where each is listed, and which answers a request offers.
 
-use messaging_actions::action::UserAction;
+use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::wording;
 use messaging_ipc::exchange::{FOLLOW_UP_MS, FOLLOW_UPS};
@@ -13,6 +13,21 @@ fn with_exchange(more: Value) -> DeviceOverview {
     let exchange = json!({"id": id(1), "direction": "in", "peer": peer("bob", "review"), "session": "api", "state": "needs_approval", "preview": "Why?"});
     let mut overview = sample_data::overview();
     overview.attention.exchanges = Some(vec![of(with(exchange, more))]);
+    overview
+}
+
+/// Returns an overview in which only Bob's answers with these numbers need the person.
+fn with_answers(numbers: impl Iterator<Item = u64>) -> DeviceOverview {
+    let answer = |number| {
+        of(json!({
+            "id": id(100 + number), "answer": id(number), "direction": "out", "peer": peer("bob", "cli"), "session": "cli",
+            "state": "answered", "question": "Why?", "preview": "Speed.",
+        }))
+    };
+    let mut overview = sample_data::overview();
+    overview.requests.clear();
+    overview.sessions.clear();
+    overview.attention.exchanges = Some(numbers.map(answer).collect());
     overview
 }
 
@@ -107,4 +122,27 @@ fn a_long_request_becomes_an_instruction_only_after_its_end_was_shown() {
 
     assert_eq!(rig.press("Oy"), []);
     assert_eq!(rig.press("GOy"), [UserAction::Instruct(id(2))]);
+}
+
+#[test]
+fn an_open_answer_is_shown_from_its_start_and_gets_the_reply_although_it_is_read() {
+    for (count, opened) in (1..=4).flat_map(|count| (1..=count).map(move |opened| (count, opened)))
+    {
+        let start = format!("Start of {}", id(opened));
+        let mut screen = ScreenFixture::new(80, 24);
+        screen.show(with_answers(1..=count));
+        screen.press(&format!("g{}", "j".repeat(usize::try_from(opened - 1).unwrap())));
+
+        assert_eq!(screen.press("<enter>"), [UserAction::ReadMail(vec![id(opened)])]);
+        screen.show(with_answers((1..=count).filter(|number| *number != opened)));
+        assert!(screen.text().contains(&start), "{}", screen.text());
+
+        let address = "bob/cli@laptop".to_owned();
+        let reply = MessageDestination::Agent { address, reply_to: Some(id(opened)), task: None };
+        assert_eq!(screen.press("rOk<enter>"), [UserAction::Send(reply, "Ok".to_owned())]);
+
+        assert_eq!(screen.press("<esc><esc>"), [], "the next answer stays unread");
+        assert!(!screen.text().contains(&start), "{}", screen.text());
+        assert_eq!(screen.app.lists().sections[0].rows.len() as u64, count - 1);
+    }
 }

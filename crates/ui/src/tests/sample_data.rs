@@ -327,8 +327,16 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
             ]);
             LoadedContent::Lines { lines: of(lines), more: false, notes: Vec::new() }
         }
-        ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. }
-        | ContentRequest::Answer(ConversationRef::Mail { person, agent, .. }, _) => {
+        ContentRequest::Answer(ConversationRef::Mail { person, agent, .. }, answer) => {
+            let entry = json!({
+                "type": "mail", "id": answer, "at": ago(11), "direction": "in", "stage": "delivered",
+                "peer": peer(person.as_str(), agent.as_str()), "messageId": "m", "contextId": "c",
+            });
+            let body = text(&format!("Start of {answer}\n{}", "More.\n".repeat(40)));
+            let entries = vec![(of(entry), vec![DisplayedBody::of(&of(body))])];
+            LoadedContent::Mail { entries, more: false }
+        }
+        ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. } => {
             let entry = |number, direction: &str, stage: &str, body: Value| {
                 let entry = json!({
                     "type": "mail", "id": id(number), "at": ago(11), "direction": direction, "stage": stage,

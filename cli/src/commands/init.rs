@@ -10,6 +10,7 @@ mod harnesses;
 
 use messaging_actions::names::DisplayNames;
 use messaging_actions::text::wrap_prose;
+use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_core::roster::Role;
 use messaging_core::route::RelayRoute;
@@ -146,7 +147,7 @@ impl InitStepsArgs {
         if self.explain {
             return Ok(plan::explain(context, &plan.steps));
         }
-        if !plan.steps.is_empty() && !plan::confirm_briefly(context, &plan.steps, command).await? {
+        if !plan.confirm(context, command).await? {
             return Ok(CliOutput::declined());
         }
         let offer_history =
@@ -169,6 +170,22 @@ pub(super) struct InitPlan {
 }
 
 impl InitPlan {
+    /// Asks the person to agree, unless there is nothing to do.
+    async fn confirm(&self, context: &CliContext, command: &str) -> Result<bool, CliError> {
+        if self.steps.is_empty() {
+            return Ok(true);
+        }
+
+        match plan::confirm_briefly(context, &self.steps, command).await {
+            Err(fault) if self.team_plan.replaces_own_team() => Err(fault.with_remedy_for_code(
+                Code::InvalidRequest,
+                "run it again in a terminal. A script must first archive your own team with \
+                 `messaging team leave --yes`.",
+            )),
+            answer => answer,
+        }
+    }
+
     /// Inspects the device, and prints the warnings that belong before the question.
     pub(super) async fn plan(
         context: &CliContext,

@@ -323,6 +323,11 @@ impl InitTeamPlan {
         self.state == HomeRealmKind::Nothing
     }
 
+    /// Whether the person's own team is archived, which `--yes` does not confirm.
+    pub(crate) const fn replaces_own_team(&self) -> bool {
+        self.replaced_team.is_some()
+    }
+
     pub(crate) const fn invite(&self) -> Option<&ParsedInviteTicket> {
         self.options.invite.as_ref()
     }

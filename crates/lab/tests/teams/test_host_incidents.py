@@ -53,6 +53,8 @@ def test_two_people_who_have_both_run_invite_end_up_in_one_team(lab):
 
     refused = ben.run("join", "--yes", "--no-setup", stdin=line)
     assert refused.returncode and "`messaging team leave`" in refused.stderr, refused.stderr
+    unconfirmed = ben.run("join", "--no-setup", stdin=line)
+    assert unconfirmed.returncode == 2 and "messaging team leave" in unconfirmed.stderr, unconfirmed.stderr
     for key in ("", "y"):
         assert ben.cli("team", "list")["team"] == old_team
         window = typed(ben, "messaging join --no-setup --no-service - <line")

@@ -86,13 +86,13 @@ impl AskWaitRules {
         self.until.is_none()
     }
 
-    /// Refuses a typed question that has neither text nor files.
+    /// Refuses a question that has neither text nor files, if it is typed or has `--no-wait`.
     pub(crate) fn refuse_blank(
         self,
         text: Option<&str>,
         files: &[PathBuf],
     ) -> Result<(), CliError> {
-        if self.is_open_ended()
+        if (self.is_open_ended() || self.only_sends)
             && files.is_empty()
             && text.is_some_and(|text| text.trim().is_empty())
         {

@@ -16,7 +16,9 @@ use messaging_ipc::params::inbox::{GetItem, ListItems, ListSent, ReadItem};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::{InboxPage, ItemRead};
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{
+    A2aObject, EntryCursor, InboxItem, InboxStage, TaskListItem, TaskRole,
+};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -406,13 +408,13 @@ pub(crate) fn is_task_peer(task: &TaskListItem, agent: &Address) -> bool {
     peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
 }
 
-/// Returns the text that a message answers, if a person reads it.
+/// Returns the sent message that `item` answers, if a person reads it.
 pub(crate) async fn fetch_question(
     context: &CliContext,
     link: &DaemonLink<'_>,
     key: &SessionKey,
     item: &InboxItem,
-) -> Option<String> {
+) -> Option<A2aObject> {
     if !context.prints_for_person() {
         return None;
     }
@@ -424,7 +426,7 @@ pub(crate) async fn fetch_question(
     match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await.ok()? {
         // Somebody else's message must not pass for the answer to this question.
         ItemRead::Sent { to, message, .. } if to.starts_with(&format!("{}/", item.from.person)) => {
-            Some(message?.text())
+            message
         }
         _ => None,
     }

@@ -64,7 +64,8 @@ impl InboxArgs {
         for item in &page.items {
             let question =
                 crate::item::fetch_question(context, &link, &list_params.key, item).await;
-            table.add_row(inbox_row(context, &names, item, question.as_deref()));
+            let question_text = question.map(|question| question.text());
+            table.add_row(inbox_row(context, &names, item, question_text.as_deref()));
         }
         let labels: Vec<_> = page.items.iter().map(labels).collect();
         table.add_optional_column("NOTES", labels.iter().map(Option::as_ref));

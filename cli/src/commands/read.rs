@@ -64,11 +64,11 @@ pub(crate) struct ReadArgs {
     mailbox: SessionName,
 }
 
-/// Received mail, with the text of the question that it answers.
+/// Received mail, with the question that it answers, or the answer that it follows up.
 struct ShownMail<'a> {
     item: &'a InboxItem,
     message: &'a A2aObject,
-    question: Option<String>,
+    question: Option<A2aObject>,
 }
 
 impl ReadArgs {
@@ -296,7 +296,11 @@ impl ReadArgs {
 
         let screen = &context.screen;
         let is_plain = item.attachments == 0 && item.flags.is_empty();
-        let text = match question.as_ref().map(|text| render_question(screen, "You asked", text)) {
+        let render_sent = |sent: &A2aObject| {
+            let heading = if sent.is_persons_answer() { "You answered" } else { "You asked" };
+            render_question(screen, heading, &sent.text())
+        };
+        let text = match question.as_ref().map(render_sent) {
             Some(question) if is_plain && (message.is_persons_answer() || message.is_denial()) => {
                 question + &render_answer(screen, names, item, message)
             }

@@ -1,13 +1,16 @@
 //! `messaging reply`.
 //! Spec: §11
 
+use std::borrow::Borrow;
+use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::follow_up::{has_question_mark, is_colleagues_answer};
 use messaging_core::code::Code;
-use messaging_core::ids::{Reference, SessionName, Ulid};
+use messaging_core::ids::{Reference, SessionName};
 use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::{GetItem, ListItems};
+use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::program::quoted;
@@ -22,7 +25,7 @@ use crate::last_read::LastRead;
 use crate::mailbox::{self, CliMailbox};
 use crate::render::CliOutput;
 use crate::sending::outcome::{is_model, is_share};
-use crate::sending::reply::reply_by_id;
+use crate::sending::reply::fetch_item;
 use crate::sending::{MailOrTask, MessageArgs, SubmittedMessage};
 use crate::{complete, last_chat, prompt};
 
@@ -35,8 +38,8 @@ const MAX_CHOICES: usize = 15;
 /// `messaging ask`. In a script it only sends, and to the newest message that has been read.
 ///
 /// A message that you have not read is never chosen, so mail that arrives while you type does not
-/// get the reply. To answer another message, put its id before the text. It never writes to a chat, so in a terminal it asks
-/// first if you have looked at a chat since, or if a newer answer is unread.
+/// get the reply. To answer another message, put its id before the text, which works like --no-wait. The command never writes
+/// to a chat, so in a terminal it asks first if you have looked at a chat since, or if a newer answer is unread.
 ///
 /// Examples:
 ///   messaging read last
@@ -64,110 +67,32 @@ pub(crate) struct ReplyArgs {
 }
 
 impl ReplyArgs {
-    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        if let Some((id, text)) = self.text.as_ref().zip(self.text_after_id) {
-            let too_many = || {
-                CliError::usage(
-                    "too many arguments",
-                    "give only the text, in quotes: it goes to the newest message that you have read. To choose the recipient, use `messaging ask` or `messaging send`.",
-                )
-            };
-            let id = id
-                .parse()
-                .ok()
-                .filter(|id| !matches!(id, MailboxItemRef(Reference::Last)))
-                .ok_or_else(too_many)?;
-            return reply_by_id(context, &id, text, self.file, self.mailbox).await;
-        }
-
+    pub(crate) async fn run(mut self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let id = self.take_id()?;
         let rules = AskWaitRules::of(context, None);
         rules.refuse_blank(self.text.as_deref(), &self.file)?;
 
         let link = context.connect().await?;
         let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
-        let mailbox_key = mailbox.open(&link).await?;
-        let list_params = ListItems {
-            key: mailbox_key,
-            unread_only: false,
-            limit: Count::clamped(u64::MAX),
-            before: None,
+        let key = mailbox.open(&link).await?;
+        let target = match &id {
+            Some(id) => fetch_item(&link, &key, id).await?,
+            None => match confirm_last_read(context, &link, &key, rules).await? {
+                ControlFlow::Continue(target) => target,
+                ControlFlow::Break(declined) => return Ok(declined),
+            },
         };
-        let items = link.call::<call::InboxList>(&list_params).await?.items;
-        let is_typed = context.is_typed_command() && prompt::can_ask();
-        let last_read = if is_typed { LastRead::load(context) } else { None };
-        // Such as a denial, or an answer to one of their agents, which this mailbox cannot follow up.
-        let has_read_elsewhere = last_read.as_ref().is_some_and(|last| {
-            items.iter().all(|item| item.id != last.id && item.at <= last.shown_at)
-        });
-        if has_read_elsewhere {
-            context.print_note("What you read last cannot be followed up from here. To ask anew, use `messaging ask PERSON`.");
-        }
-        let target = match find_targets(&items, last_read.as_ref())[..] {
-            [] => {
-                return Err(CliError::new(
-                    Code::NotFound,
-                    "you have not read any of the recent messages",
-                )
-                .with_remedy("run `messaging read last`, then reply."));
-            }
-            [only] if !has_read_elsewhere => Some(only),
-            [newest, ..] if !is_typed => Some(newest),
-            ref several => choose(&link, several).await?,
-        };
-        let Some(target) = target else { return Ok(CliOutput::declined()) };
 
-        if context.screen.tty
-            && prompt::can_ask()
-            && let Some(room) = last_chat::chat_shown_after_mail(context, target)
-        {
-            let names = link.fetch_display_names(&(target, &room)).await;
-            let chat_name = names.format_room(&room);
-            let question = format!(
-                "This replies to {}, not to the chat with {chat_name} that you saw last.",
-                names.format_peer(&target.from)
-            );
-            if !context.confirm(&question).await? {
-                let next_step_hint = format!(
-                    "Next: `messaging send {} TEXT` writes to that chat.",
-                    quoted(&chat_name)
-                );
-                return Ok(CliOutput::declined().with_note(next_step_hint));
-            }
-        }
-
-        // `status` shows a short answer whole, so the person may know one that they never opened.
-        // One that was already there when they chose what to read is no surprise.
-        let mut newer_items = items
-            .iter()
-            .take_while(|item| item.stage != InboxStage::Read)
-            .filter(|item| last_read.as_ref().is_none_or(|last| item.at > last.shown_at));
-        if rules.is_open_ended()
-            && prompt::can_ask()
-            && let Some(unread) = newer_items.find(|item| item.reply_to.is_some())
-        {
-            let names = link.fetch_display_names(&(target, unread)).await;
-            let question = format!(
-                "This replies to an older message from {}, not to the new one from {}.",
-                names.format_peer(&target.from),
-                names.format_peer(&unread.from)
-            );
-            if !context.confirm(&question).await? {
-                return Ok(CliOutput::declined()
-                    .with_note(format!("Next: run `messaging read {}`, then reply.", unread.id)));
-            }
-        }
-
-        let has_question_mark =
-            self.text.as_ref().is_some_and(|text| text.contains(['?', '？', '؟']));
-        let message = MessageArgs::reply(target, self.text, self.file, self.mailbox);
-
+        let should_wait = !self.no_wait && id.is_none();
+        let has_question_mark = self.text.as_deref().is_some_and(has_question_mark);
+        let message = MessageArgs::reply(&target, self.text, self.file, self.mailbox);
         let is_answer = target.reply_to.is_some() && target.task_id.is_none();
         if is_answer
             && rules.is_open_ended()
             && let Some(address) = &target.from.address
-            && ((!self.no_wait && is_model(&link, address.as_str()).await)
-                || ((!self.no_wait || has_question_mark)
-                    && is_colleagues_answer(&link, list_params.key, target.id).await))
+            && ((should_wait && is_model(&link, address.as_str()).await)
+                || ((should_wait || has_question_mark)
+                    && is_colleagues_answer(link.borrow(), key, target.id).await))
         {
             let recipient = CliRecipient::parse_agent(context, address.as_str()).await?;
             let posted = message
@@ -175,7 +100,7 @@ impl ReplyArgs {
                 .submit_to_agent(context, recipient, MailOrTask::Mail, true)
                 .await?;
             context.print_note(&format!("Following up \"{}\"", target.preview.one_line(60)));
-            let rules = if self.no_wait { AskWaitRules::without_wait(context) } else { rules };
+            let rules = if should_wait { rules } else { AskWaitRules::without_wait(context) };
             return await_follow_up(context, &mailbox, posted, rules).await;
         }
 
@@ -187,6 +112,99 @@ impl ReplyArgs {
             _ => output,
         })
     }
+
+    /// Takes the first argument as an id if there are two, and leaves the second as the text.
+    fn take_id(&mut self) -> Result<Option<MailboxItemRef>, CliError> {
+        let Some(text) = self.text_after_id.take() else { return Ok(None) };
+
+        match self.text.replace(text).unwrap_or_default().parse() {
+            Ok(MailboxItemRef(Reference::Last)) | Err(_) => Err(CliError::usage(
+                "too many arguments",
+                "give only the text, in quotes: it goes to the newest message that you have read. To choose the recipient, use `messaging ask` or `messaging send`.",
+            )),
+            Ok(id) => Ok(Some(id)),
+        }
+    }
+}
+
+/// Finds the message that the person has just read, and asks them if they may mean another.
+/// Breaks with the command's output if they decline.
+async fn confirm_last_read(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    key: &SessionKey,
+    rules: AskWaitRules,
+) -> Result<ControlFlow<CliOutput, InboxItem>, CliError> {
+    let list_params = ListItems {
+        key: key.clone(),
+        unread_only: false,
+        limit: Count::clamped(u64::MAX),
+        before: None,
+    };
+    let items = link.call::<call::InboxList>(&list_params).await?.items;
+    let is_typed = context.is_typed_command() && prompt::can_ask();
+    let last_read = if is_typed { LastRead::load(context) } else { None };
+    // Such as a denial, or an answer to one of their agents, which this mailbox cannot follow up.
+    let has_read_elsewhere = last_read.as_ref().is_some_and(|last| {
+        items.iter().all(|item| item.id != last.id && item.at <= last.shown_at)
+    });
+    if has_read_elsewhere {
+        context.print_note("What you read last cannot be followed up from here. To ask anew, use `messaging ask PERSON`.");
+    }
+    let target = match find_targets(&items, last_read.as_ref())[..] {
+        [] => {
+            return Err(CliError::new(
+                Code::NotFound,
+                "you have not read any of the recent messages",
+            )
+            .with_remedy("run `messaging read last`, then reply."));
+        }
+        [only] if !has_read_elsewhere => Some(only),
+        [newest, ..] if !is_typed => Some(newest),
+        ref several => choose(link, several).await?,
+    };
+    let Some(target) = target else { return Ok(ControlFlow::Break(CliOutput::declined())) };
+
+    if context.screen.tty
+        && prompt::can_ask()
+        && let Some(room) = last_chat::chat_shown_after_mail(context, target)
+    {
+        let names = link.fetch_display_names(&(target, &room)).await;
+        let chat_name = names.format_room(&room);
+        let question = format!(
+            "This replies to {}, not to the chat with {chat_name} that you saw last.",
+            names.format_peer(&target.from)
+        );
+        if !context.confirm(&question).await? {
+            let next_step_hint =
+                format!("Next: `messaging send {} TEXT` writes to that chat.", quoted(&chat_name));
+            return Ok(ControlFlow::Break(CliOutput::declined().with_note(next_step_hint)));
+        }
+    }
+
+    // `status` shows a short answer whole, so the person may know one that they never opened.
+    // One that was already there when they chose what to read is no surprise.
+    let mut newer_items = items
+        .iter()
+        .take_while(|item| item.stage != InboxStage::Read)
+        .filter(|item| last_read.as_ref().is_none_or(|last| item.at > last.shown_at));
+    if rules.is_open_ended()
+        && prompt::can_ask()
+        && let Some(unread) = newer_items.find(|item| item.reply_to.is_some())
+    {
+        let names = link.fetch_display_names(&(target, unread)).await;
+        let question = format!(
+            "This replies to an older message from {}, not to the new one from {}.",
+            names.format_peer(&target.from),
+            names.format_peer(&unread.from)
+        );
+        if !context.confirm(&question).await? {
+            let hint = format!("Next: run `messaging read {}`, then reply.", unread.id);
+            return Ok(ControlFlow::Break(CliOutput::declined().with_note(hint)));
+        }
+    }
+
+    Ok(ControlFlow::Continue(target.clone()))
 }
 
 /// Lists the messages that the person may mean, newest first.
@@ -223,11 +241,6 @@ async fn choose<'a>(
     };
     let options: Vec<_> = items.iter().map(describe).collect();
     Ok(prompt::pick("Which message do you reply to?", &options).await?.map(|index| items[index]))
-}
-
-async fn is_colleagues_answer(link: &DaemonLink<'_>, key: SessionKey, id: Ulid) -> bool {
-    let entry = link.call::<call::InboxGet>(&GetItem { key, id, message: true }).await;
-    entry.is_ok_and(|entry| entry.message.is_some_and(|message| message.is_persons_answer()))
 }
 
 /// Waits for the answer. The exit status says only whether the reply was sent.

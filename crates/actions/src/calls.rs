@@ -20,10 +20,12 @@ use messaging_ipc::params::session::Register;
 use messaging_ipc::params::task::CancelAny;
 use messaging_ipc::params::worker::StopWorkers;
 use messaging_ipc::params::{Nothing, msg};
-use messaging_ipc::scalars::{Broadcast, List, Printable, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Direction, Expect, Part, TaskOrMessage};
+use messaging_ipc::scalars::{Broadcast, List, Metadata, Printable, SessionKey, Str, Target};
+use messaging_ipc::shapes::{Direction, Expect, Part, REPLY_EXTENSION, TaskOrMessage};
+use serde_json::json;
 
 use crate::action::{MessageDestination, UserAction};
+use crate::follow_up::{has_question_mark, is_colleagues_answer};
 use crate::overview::{MAILBOX, call_if_supported};
 use crate::permission;
 use crate::team_repair::describe_silent_host;
@@ -226,8 +228,18 @@ pub async fn send(
             Ok(String::new())
         }
         MessageDestination::Agent { address, reply_to, task } => {
-            let build_send = build_send(address, key).await?;
-            let send = msg::Send { reply_to: *reply_to, task_id: *task, ..build_send };
+            let plain_send = build_send(address, key).await?;
+            let mut send = msg::Send { reply_to: *reply_to, task_id: *task, ..plain_send };
+
+            // Only a question is listed for the colleague to answer. "Thanks" stays a plain reply.
+            if let Some(id) = *reply_to
+                && has_question_mark(text)
+                && is_colleagues_answer(client, send.key.clone(), id).await
+            {
+                let asks_for_reply = (REPLY_EXTENSION.to_owned(), json!({"required": false}));
+                let metadata = Metadata::parse([asks_for_reply].into_iter().collect());
+                send.metadata = Some(check_limit(metadata, INVALID)?);
+            }
             Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
         &MessageDestination::Answer(id) => {

@@ -22,6 +22,7 @@ pub mod chat_text;
 pub mod content;
 pub mod detail;
 pub mod feed;
+pub mod follow_up;
 mod forge;
 pub mod fresh_answer;
 pub mod guard_promise;

@@ -193,6 +193,8 @@ def test_the_interface_shows_and_follows_up_each_answer_by_itself(lab, ada):
         assert window.shows(f"Re: Why {number}?") and window.screen.count("Re: ") == 1, window.screen
         window.keys("Down" if number < 2 else "Up")
     assert window.shows("Re: Why 1?"), window.screen
+    window.keys("Enter")
+    assert until(lambda: len(lab.alice.cli("inbox")["items"]) == 2)
     window.keys("r")
     window.type("And then?")
 
@@ -200,3 +202,35 @@ def test_the_interface_shows_and_follows_up_each_answer_by_itself(lab, ada):
     answers = {item["preview"]: item for item in lab.alice.cli("inbox", "--all")["items"]}
     assert lab.bob.cli("inbox")["items"][0]["replyTo"] == answers["Reason 1."]["id"]
     assert [answers[f"Reason {number}."]["stage"] for number in (0, 2)] == ["delivered"] * 2
+
+
+def test_each_way_to_reply_to_an_answer_asks_a_question_only_with_a_question_mark(lab, ada):
+    bob = PersonsTerminal(lab.bob)
+    lab.bob.cli("inbox")
+    assert lab.alice.knows("bob/cli")
+    assert ada.run("messaging ask bob ' ' --no-wait")[0] == 2
+    lab.alice.run("ask", "bob/cli", "Why?", "--no-wait")
+    assert until(lambda: waiting(lab.bob)) == ["Why?"]
+    assert bob.run(f"messaging answer {lab.bob.cli('inbox')['items'][0]['id']} Speed.")[0] == 0
+    (answer,) = until(lambda: lab.alice.cli("inbox")["items"])
+
+    window = Terminal(lab.alice)
+    window.type("messaging ui")
+    assert window.shows("Re: Why?"), window.screen
+    window.keys("Enter", "r")
+    assert until(lambda: not lab.alice.cli("inbox")["items"])
+    ways = {
+        "ui": window.type,
+        "id": lambda text: ada.run(f"messaging reply {answer['id']} '{text}'"),
+        "last": lambda text: ada.run(f"messaging reply '{text}' --no-wait"),
+    }
+    for way, reply in ways.items():
+        for text in (f"By {way}?", f"By {way}."):
+            reply(text)
+            assert until(lambda text=text: lab.bob.got(text)), (text, ada.screen, window.screen)
+            item = lab.bob.cli("inbox")["items"][0]
+            assert (item["replyTo"], "requireReply" in item) == (answer["id"], text.endswith("?")), item
+
+    assert "You answered:" in bob.run("messaging read last")[1]
+    bob.start("messaging answer")
+    assert bob.shows("3 questions wait"), bob.screen

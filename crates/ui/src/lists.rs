@@ -223,7 +223,9 @@ impl TuiListBuilder<'_> {
                         Ok(id)
                             if matches!(
                                 summary.kind,
-                                AttentionKind::Answer | AttentionKind::Denied
+                                AttentionKind::Answer
+                                    | AttentionKind::Denied
+                                    | AttentionKind::Result
                             ) =>
                         {
                             (TuiRowSubject::Answer(thread, id), WARN)

@@ -17,11 +17,12 @@ fn with_exchange(more: Value) -> DeviceOverview {
 }
 
 /// Returns an overview in which only Bob's answers with these numbers need the person.
+/// The even ones come without their question, as from an older daemon.
 fn with_answers(numbers: impl Iterator<Item = u64>) -> DeviceOverview {
     let answer = |number| {
         of(json!({
             "id": id(100 + number), "answer": id(number), "direction": "out", "peer": peer("bob", "cli"), "session": "cli",
-            "state": "answered", "question": "Why?", "preview": "Speed.",
+            "state": "answered", "question": (number % 2 == 1).then_some("Why?"), "preview": "Speed.",
         }))
     };
     let mut overview = sample_data::overview();

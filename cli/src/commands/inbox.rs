@@ -64,7 +64,9 @@ impl InboxArgs {
         for item in &page.items {
             let question =
                 crate::item::fetch_question(context, &link, &list_params.key, item).await;
-            let question_text = question.map(|question| question.text());
+            // A reply to the person's own answer is no answer itself.
+            let question_text =
+                question.filter(|sent| !sent.is_persons_answer()).map(|sent| sent.text());
             table.add_row(inbox_row(context, &names, item, question_text.as_deref()));
         }
         let labels: Vec<_> = page.items.iter().map(labels).collect();

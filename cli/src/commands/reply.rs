@@ -77,10 +77,13 @@ impl ReplyArgs {
         let key = mailbox.open(&link).await?;
         let target = match &id {
             Some(id) => fetch_item(&link, &key, id).await?,
-            None => match confirm_last_read(context, &link, &key, rules).await? {
-                ControlFlow::Continue(target) => target,
-                ControlFlow::Break(declined) => return Ok(declined),
-            },
+            None => {
+                self.refuse_id_without_text(context, &link, &key).await?;
+                match confirm_last_read(context, &link, &key, rules).await? {
+                    ControlFlow::Continue(target) => target,
+                    ControlFlow::Break(declined) => return Ok(declined),
+                }
+            }
         };
 
         let should_wait = !self.no_wait && id.is_none();
@@ -113,18 +116,43 @@ impl ReplyArgs {
         })
     }
 
+    /// Refuses a typed `reply ID`, which would send that id as a reply to another message.
+    async fn refuse_id_without_text(
+        &self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+        key: &SessionKey,
+    ) -> Result<(), CliError> {
+        if context.is_typed_command()
+            && let Some(text) = &self.text
+            && let Some(id) = parse_id(text)
+            && fetch_item(link, key, &id).await.is_ok()
+        {
+            return Err(CliError::usage(
+                "the only argument is the id of a message, so nothing was sent",
+                format!("add your words: `messaging reply {} TEXT`.", text.trim()),
+            ));
+        }
+        Ok(())
+    }
+
     /// Takes the first argument as an id if there are two, and leaves the second as the text.
     fn take_id(&mut self) -> Result<Option<MailboxItemRef>, CliError> {
         let Some(text) = self.text_after_id.take() else { return Ok(None) };
 
-        match self.text.replace(text).unwrap_or_default().parse() {
-            Ok(MailboxItemRef(Reference::Last)) | Err(_) => Err(CliError::usage(
+        match self.text.replace(text).as_deref().and_then(parse_id) {
+            Some(id) => Ok(Some(id)),
+            None => Err(CliError::usage(
                 "too many arguments",
                 "give only the text, in quotes: it goes to the newest message that you have read. To choose the recipient, use `messaging ask` or `messaging send`.",
             )),
-            Ok(id) => Ok(Some(id)),
         }
     }
+}
+
+/// Parses a message's id, or the end of one. The word `last` is text here.
+fn parse_id(argument: &str) -> Option<MailboxItemRef> {
+    argument.parse().ok().filter(|id| !matches!(id, MailboxItemRef(Reference::Last)))
 }
 
 /// Finds the message that the person has just read, and asks them if they may mean another.

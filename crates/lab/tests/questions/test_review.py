@@ -231,6 +231,12 @@ def test_each_way_to_reply_to_an_answer_asks_a_question_only_with_a_question_mar
             item = lab.bob.cli("inbox")["items"][0]
             assert (item["replyTo"], "requireReply" in item) == (answer["id"], text.endswith("?")), item
 
+    for length in (4, 8, 26):
+        for typed in (answer["id"][-length:], answer["id"][-length:].lower()):
+            status, shown = ada.run(f"messaging reply {typed} --no-wait")
+            assert status == 2 and f"reply {typed} TEXT" in shown, shown
+
+    assert "Speed." not in bob.run("messaging inbox")[1]
     assert "You answered:" in bob.run("messaging read last")[1]
     bob.start("messaging answer")
     assert bob.shows("3 questions wait"), bob.screen

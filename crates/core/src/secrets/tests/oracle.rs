@@ -1,6 +1,7 @@
 //! Compares the detectors with the regular expressions that define them, on borderline inputs.
 //! Spec: §8.7
 
+use std::format;
 use std::string::String;
 use std::sync::LazyLock;
 use std::vec::Vec;
@@ -44,7 +45,8 @@ impl Rule {
 static BOUNDARY: LazyLock<Regex> = LazyLock::new(|| {
     let endings = [
         r"(?:^|[^\w-])(?:[\w-]{0,63}[_-])?",
-        r"\\[nrt]| -\w|\[[0-9;]*[mK]",
+        r"(?:^|[^\w-])-\w",
+        r"\\[nrt0]|\\[0-3][0-7]{2}|\x1B\(B|\[[0-9;]*[mK]",
         r"(?:%|%25|=|\\x|\\u[[:xdigit:]]{2})[[:xdigit:]]{2}",
     ];
     Regex::new(&["(?-u)(?:", &endings.join("|"), ")$"].concat()).unwrap()
@@ -272,6 +274,16 @@ fn example() -> impl Strategy<Value = String> {
     prop::sample::select(
         rows.flat_map(|(_, yes, no)| yes.into_iter().chain(no)).chain(tokens).collect::<Vec<_>>(),
     )
+}
+
+#[test]
+fn a_key_after_any_two_pieces_is_judged_as_the_rules_judge_it() {
+    let short_pieces: Vec<String> = pieces().into_iter().filter(|piece| piece.len() <= 4).collect();
+    for first in &short_pieces {
+        for second in &short_pieces {
+            check(&format!("{first}{second}AIza{}", mixed(35))).unwrap();
+        }
+    }
 }
 
 proptest! {

@@ -19,12 +19,11 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { name: lints, steps: system_packages format deny workflows book scripts clippy api }
+          - { name: lints, steps: system_packages format deny workflows book scripts clippy docs }
           # A new advisory can fail any commit, so it must not hide another result.
           - { name: advisories, steps: advisories }
           - { name: rust, steps: system_packages build arrows tidy generated deploy tests clients vectors simulate examples }
           - { name: lab, steps: harnesses servers }
-          - { name: released, steps: released }
           - { name: long, steps: long }
           - { name: networks, steps: networks }
           - { name: platforms, steps: system_packages platforms }

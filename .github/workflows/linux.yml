@@ -21,8 +21,6 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # `released` builds earlier commits.
-          fetch-depth: 0
       - name: Install the toolchain of rust-toolchain.toml
         run: rustup toolchain install
       - uses: Swatinem/rust-cache@v2

@@ -1,10 +1,10 @@
 """Adds a person's further devices, and links them."""
 
-from support.lab import BIN, Person, Window, until
+from support.lab import Person, Window, until
 
 
-def add_device(lab, person, label, programs=BIN):
-    device = Person(lab, label, programs=programs)
+def add_device(lab, person, label):
+    device = Person(lab, label)
     lab.join_as(person, device)
     return device
 

@@ -80,8 +80,7 @@ def merge(path, more):
 class Lab:
     """`with Lab() as lab:` gives `lab.alice` and `lab.bob` in one team, each open to the other."""
 
-    def __init__(self, relay_programs=BIN):
-        self.relay_programs = relay_programs
+    def __init__(self):
         self._relay_flags = ["--genesis-allow", "any"]
         self._ids: dict[str, str] = {}
         self._nets: dict[str, int] = {}
@@ -112,7 +111,7 @@ class Lab:
             self.relay.wait()
         flags = ["--listen", f"127.0.0.1:{self.port}", "--db", self.database, *self._relay_flags]
         with open(self.dir / "relay.log", "ab") as log:
-            command = [self.relay_programs / "messaging-relay", *flags]
+            command = [BIN / "messaging-relay", *flags]
             self.relay = subprocess.Popen(command, env=variables, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         until(lambda: listens(self.port))
 
@@ -270,10 +269,9 @@ class DirectoryLab(Lab):
 class Person:
     """A fresh HOME with a daemon in its usual place, and a folder to work in."""
 
-    def __init__(self, lab, name, wrapper=(), programs=BIN):
+    def __init__(self, lab, name, wrapper=()):
         """`wrapper` is the command that runs each of this person's commands, for example in another network."""
         self.wrapper = wrapper
-        self.programs = programs
         self.lab, self.name, self.home = lab, name, lab.dir / name
         self.work = self.home / "work"
         for folder in (self.work, lab.dir / f"{name}-tmp", lab.dir / f"{name}-run"):
@@ -281,7 +279,7 @@ class Person:
         node = pathlib.Path(shutil.which("node")).parent
         self.env = {
             "HOME": str(self.home),
-            "PATH": f"{programs}:{node}:/usr/bin:/bin",
+            "PATH": f"{BIN}:{node}:/usr/bin:/bin",
             "SHELL": "/bin/bash",
             "USER": name,
             "LANG": "C.UTF-8",
@@ -295,7 +293,7 @@ class Person:
 
     def run(self, *args, stdin=""):
         return subprocess.run(
-            [*self.wrapper, self.programs / "messaging", *args],
+            [*self.wrapper, BIN / "messaging", *args],
             check=False,
             input=stdin,
             capture_output=True,

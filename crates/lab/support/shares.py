@@ -7,7 +7,7 @@ import pytest
 
 from support.agents import install
 from support.harnesses import ClaudeCode, Codex
-from support.lab import merge, until
+from support.lab import BIN, merge, until
 from support.worktrees import sh
 
 COMPANY_KEY = "made-up-key-of-the-company"
@@ -52,7 +52,7 @@ def manage(agent, file, text):
 
 def start(person, *args, **variables):
     return subprocess.Popen(
-        [person.programs / "messaging", *args],
+        [BIN / "messaging", *args],
         env=person.env | variables,
         cwd=person.work,
         stdin=subprocess.DEVNULL,

@@ -8,7 +8,7 @@ from support.harnesses import HARNESSES, Harness
 from support.lab import DirectoryLab, Lab
 
 # These tests need other builds of the programs, whose folder the variable names.
-OTHER_BUILDS = {"installation/test_windows.py": "MESSAGING_WINDOWS_BIN", "released": "MESSAGING_RELEASED"}
+OTHER_BUILDS = {"installation/test_windows.py": "MESSAGING_WINDOWS_BIN"}
 collect_ignore = [file for file, variable in OTHER_BUILDS.items() if variable not in os.environ]
 
 

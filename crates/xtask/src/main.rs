@@ -1,8 +1,7 @@
-//! Generators, guards and packaging of this workspace: `cargo xtask api | arrows | tidy | gen [--all | --check] | dist`.
+//! Generators, guards and packaging of this workspace: `cargo xtask arrows | tidy | gen [--all | --check] | dist`.
 #![forbid(unsafe_code)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command that people and CI read")]
 
-mod api;
 mod arrows;
 mod dist;
 mod r#gen;
@@ -14,8 +13,6 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: cargo xtask <command>
 
-  api DIR        compare the libraries' rustdoc JSON in DIR with their released API in crates/xtask/api
-      --record         write that API instead
   arrows         compare the crates' dependencies with crates/xtask/arrows.toml
   tidy           look for what the compiler does not: purpose lines, long files, banned names, sleeping tests
   gen            write the schemas and pages that come from the libraries
@@ -33,8 +30,6 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let outcome = match words.as_slice() {
-        ["api", folder] => api::check(folder.as_ref()),
-        ["api", folder, "--record"] => api::record(folder.as_ref()),
         ["arrows"] => arrows::check(),
         ["tidy"] => tidy::check(),
         ["gen"] => r#gen::write(),

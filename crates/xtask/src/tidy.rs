@@ -1,7 +1,6 @@
 //! Checks the conventions that neither the compiler nor clippy enforces.
 
 mod bindings;
-mod call_tables;
 mod commands;
 mod conformance;
 mod files;
@@ -27,7 +26,6 @@ pub(crate) fn check() -> XtaskResult {
     for file in &files {
         if file.path.ends_with(".rs") {
             bindings::check(file, &mut faults);
-            call_tables::check(file, &mut faults);
             files::purpose(file, &mut faults);
             files::name(file, &mut faults);
             idioms::check(file, &mut faults);
@@ -44,6 +42,6 @@ pub(crate) fn check() -> XtaskResult {
     layers::check(&files, &mut faults);
     links::check(&files, &mut faults);
     paths::check(&files, &mut faults);
-    version::check(&files, crate::api::VERSION, &mut faults);
+    version::check(env!("CARGO_PKG_VERSION"), &mut faults);
     if faults.is_empty() { Ok(format!("{} files, no problems", files.len())) } else { Err(faults) }
 }

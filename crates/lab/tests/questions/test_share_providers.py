@@ -6,7 +6,7 @@ import shutil
 import pytest
 
 from support.harnesses import ClaudeCode, Codex
-from support.lab import Window, merge, until
+from support.lab import BIN, Window, merge, until
 from support.model import Model
 from support.shares import (
     COMPANY_KEY,
@@ -259,7 +259,7 @@ def press(window, key, has_worked):
 def test_the_screen_shows_the_provider_before_a_fresh_answer(lab):
     agent = open_shop(lab.bob, ClaudeCode)
     asking = hold_question(lab, agent)
-    window = Window(lab, [lab.bob.programs / "messaging", "ui"], lab.bob.env, lab.bob.work)
+    window = Window(lab, [BIN / "messaging", "ui"], lab.bob.env, lab.bob.work)
     assert until(lambda: "fresh answer" in window.screen), window.screen
 
     press(window, "f", lambda: host(agent.model) in window.screen)

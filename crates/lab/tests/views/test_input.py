@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from support.lab import until
+from support.lab import BIN, until
 
 
 def fake_codex(person) -> None:
@@ -53,7 +53,7 @@ def test_advice_past_a_limit_names_only_flags_that_its_command_has(lab):
 
 def received(person, data: bytes, *arguments: str) -> tuple[str | None, str]:
     """Pipes bytes to the person's own terminal. Returns the text that arrived, if any, and standard error."""
-    command = [person.programs / "messaging", "send", "me/cli", "--as", "ci", *arguments]
+    command = [BIN / "messaging", "send", "me/cli", "--as", "ci", *arguments]
     sent = subprocess.run(command, input=data, capture_output=True, env=person.env, check=False, timeout=60)
     if sent.returncode:
         return None, sent.stderr.decode()

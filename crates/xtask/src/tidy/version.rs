@@ -1,17 +1,10 @@
 //! Checks that the version is not a released one, because running programs notice an upgrade only by the version.
 
-use crate::tree::TextFile;
+const RELEASED: &[&str] = &["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"];
 
-/// The versions that `api --record` has recorded, one a line.
-const RELEASED: &str = "crates/xtask/api/versions.txt";
-
-pub(super) fn check(files: &[TextFile], version: &str, faults: &mut Vec<String>) {
-    let Some(released) = files.iter().find(|file| file.path == RELEASED) else {
-        return faults.push(format!("{RELEASED} is missing"));
-    };
-    if released.text.lines().any(|line| line == version) {
-        faults
-            .push(format!("Cargo.toml: {RELEASED} lists {version} as released; raise the version"));
+pub(super) fn check(version: &str, faults: &mut Vec<String>) {
+    if RELEASED.contains(&version) {
+        faults.push(format!("Cargo.toml: {version} is already released; raise the version"));
     }
 }
 
@@ -21,10 +14,9 @@ mod tests {
 
     #[test]
     fn every_released_version_is_refused() {
-        let files = [TextFile { path: RELEASED.to_owned(), text: "0.2.0\n0.3.10\n".to_owned() }];
-        for (version, count) in [("0.2.0", 1), ("0.3.10", 1), ("0.3.1", 0), ("0.4.0", 0)] {
+        for (version, count) in [("0.1.0", 1), ("0.6.0", 1), ("0.6.1", 0), ("10.6.0", 0)] {
             let mut faults = Vec::new();
-            check(&files, version, &mut faults);
+            check(version, &mut faults);
             assert_eq!(faults.len(), count, "{version}");
         }
     }

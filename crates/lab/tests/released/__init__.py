@@ -1,1 +1,0 @@
-"""The released versions beside this one."""

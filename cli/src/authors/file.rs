@@ -70,4 +70,19 @@ mod tests {
         assert_eq!(file.proposal(&["Alice@example.org"]).unwrap().as_str(), "alice");
         assert!(file.named.is_empty());
     }
+
+    #[test]
+    fn confirmed_authors_of_released_version_8e39a492_open_intact() {
+        let recorded = include_bytes!(
+            "../../../crates/daemon-engine/src/tests/released/8e39a492/people/authors.json"
+        );
+        let home = tempfile::tempdir().unwrap();
+        messaging_runtime::files::write_new(&home.path().join(FILE), recorded).unwrap();
+
+        let file = home_file::read::<AuthorsFile>(home.path(), FILE).unwrap();
+        let author = CommitAuthor { name: "Alice".into(), email: "alice@example.org".into() };
+        let named = file.named(&author).unwrap();
+        assert_eq!(named.person.as_str(), "alice");
+        assert_eq!(named.devices.len(), 2);
+    }
 }

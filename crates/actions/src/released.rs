@@ -1,4 +1,4 @@
-//! Opens the files in a home that released versions wrote: shares, providers, sessions' facts and the rendezvous token.
+//! Opens the files in a home that released versions wrote: shares, providers, sessions' facts, unsent answers and the rendezvous token.
 
 use std::fs;
 use std::path::Path;
@@ -6,6 +6,7 @@ use std::path::Path;
 use messaging_client::Place;
 use messaging_harness::provider::window::WindowProvider;
 use messaging_harness::session_facts::{GuardStatus, SessionFacts};
+use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_runtime::files;
 use messaging_runtime::hosting::RendezvousToken;
 use serde_json::{Value, json};
@@ -58,6 +59,22 @@ fn session_facts_of_version_99c3fbd2_open_intact() {
     let facts = SessionFacts::of_key(&Place::home(home.path()), &key);
     assert_eq!(json!(facts.name()), recorded["name"]);
     assert_eq!(facts.guard_status(), GuardStatus::Broken);
+}
+
+#[test]
+fn unsent_answer_of_version_8e39a492_opens_intact() {
+    let recording = Path::new(RECORDINGS).join("8e39a492/unsent");
+    let recorded: Value =
+        serde_json::from_slice(&fs::read(recording.join("answers.json")).unwrap()).unwrap();
+    let request = recorded["request"].as_str().unwrap();
+    let name = format!("harness/unsent-answers/{request}.txt");
+    let home = tempfile::tempdir().unwrap();
+    let path = home.path().join(&name);
+    files::create_private_folders(files::folder_of(&path)).unwrap();
+    files::write_new(&path, &fs::read(recording.join("home").join(name)).unwrap()).unwrap();
+
+    let answer = UnsentAnswer::of(&Place::home(home.path()), request.parse().unwrap()).unwrap();
+    assert_eq!(json!(answer.load()), recorded["text"]);
 }
 
 #[test]

@@ -3,8 +3,9 @@
 import json
 import subprocess
 from typing import Any
+from uuid import uuid4
 
-from support.lab import Person
+from support.lab import BIN, Person
 
 
 class McpHost:
@@ -12,13 +13,13 @@ class McpHost:
 
     def __init__(self, person: Person, *flags: str) -> None:
         self.person = person
-        command = [person.programs / "messaging-mcp", "--agent=claude-code", *flags]
+        command = [BIN / "messaging-mcp", "--agent=claude-code", *flags]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
         self.server = subprocess.Popen(command, env=person.env, cwd=person.work, text=True, **pipes)
         client = {"name": "lab", "version": "1"}
         self.request("initialize", protocolVersion="2025-06-18", capabilities={}, clientInfo=client)
         self._write({"method": "notifications/initialized"})
-        self.tool("contacts")
+        self.unchecked_tool("contacts")
         self.hook(self.event("SessionStart", source="startup"))
 
     def _write(self, message: dict[str, object]) -> None:
@@ -29,6 +30,12 @@ class McpHost:
         return next(frame for frame in map(json.loads, self.server.stdout) if "id" in frame)["result"]
 
     def tool(self, name: str, /, **arguments: object) -> Any:
+        """Calls a tool after the hook that checks it."""
+        call = {"tool_name": f"mcp__messaging__messaging_{name}", "tool_input": arguments, "tool_use_id": uuid4().hex}
+        self.hook(self.event("PreToolUse", **call))
+        return self.unchecked_tool(name, **arguments)
+
+    def unchecked_tool(self, name: str, /, **arguments: object) -> Any:
         result = self.request("tools/call", name=f"messaging_{name}", arguments=arguments)
         return json.loads(result["content"][0]["text"])
 

@@ -16,7 +16,7 @@ use super::fixture::{CONN, DaemonEngineFixture, START, URL};
 use super::key_directory::{InMemoryDirectory, ORG};
 use crate::config::DaemonConfig;
 use crate::identity::IdentityFile;
-use crate::store::LAYOUT;
+use crate::store::{LAYOUT, renewals};
 use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
 use recording::{ReleasedDataFixture, contains};
 
@@ -122,6 +122,56 @@ fn team_database_of_version_99c3fbd2_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_8e39a492_opens_intact() {
+    check_team("8e39a492/team");
+}
+
+#[test]
+fn open_questions_under_standing_permissions_of_8e39a492_stay_with_their_agents() {
+    let old = ReleasedDataFixture::of("8e39a492/permissions");
+    old.check_answers();
+    let mut engines = old.start();
+    engines.admin(0);
+    for question in old.json("questions.json").as_array().unwrap() {
+        register_window(&mut engines, question);
+
+        let item = json!({"key": question["key"], "id": question["id"]});
+        let read = engines.call(0, CONN, "inbox.get", item).unwrap().to_string();
+        assert!(read.contains(question["text"].as_str().unwrap()), "{read}");
+    }
+}
+
+#[test]
+fn held_messages_of_8e39a492_are_sent_once_they_are_allowed() {
+    let mut engines = ReleasedDataFixture::of("8e39a492/held").check_answers();
+    let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap();
+    assert_eq!(waiting["requests"].as_array().unwrap().len(), 2);
+
+    for request in waiting["requests"].as_array().unwrap() {
+        let before = engines.count(0, "SELECT count(*) FROM outbox");
+        let answer = json!({"id": request["id"], "answer": "once"});
+        engines.call(0, CONN, "request.answer", answer).unwrap();
+        assert!(engines.count(0, "SELECT count(*) FROM outbox") > before, "{request}");
+    }
+    assert_eq!(engines.count(0, "SELECT count(*) FROM held_sends"), 0);
+}
+
+#[test]
+fn a_question_of_8e39a492_stays_due_for_renewal_to_each_device_that_is_away() {
+    let old = ReleasedDataFixture::of("8e39a492/people");
+    old.check_answers();
+
+    let store = old.open("messaging.db", &LAYOUT);
+    let due = |days: u64| renewals::due(&store.view(), old.time().plus(days * 86_400_000), 10);
+    assert_eq!(due(6).unwrap(), []);
+    let copies = due(8).unwrap();
+    assert_eq!(copies.len(), 2);
+    for id in copies {
+        assert!(renewals::payload(&store.view(), &id).unwrap().to_string().contains("Why one?"));
+    }
+}
+
+#[test]
 fn answered_and_waiting_questions_of_version_99c3fbd2_open_intact() {
     ReleasedDataFixture::of("99c3fbd2/answers").check_answers();
 }
@@ -133,18 +183,34 @@ fn deletions_and_channel_changes_of_version_37716577_open_intact() {
 
 #[test]
 fn each_approval_of_37716577_still_works_in_its_window_and_in_no_other() {
-    let old = ReleasedDataFixture::of("37716577/approvals");
+    check_approvals("37716577/approvals", &["waiting", "closed"]);
+}
+
+#[test]
+fn each_approval_of_8e39a492_still_works_in_its_window() {
+    // This version gives an approval for a closed window to the next conversation there.
+    check_approvals("8e39a492/approvals", &["waiting"]);
+}
+
+/// Registers the window that a recorded request is for.
+fn register_window(engines: &mut DaemonEngineFixture, request: &Value) {
+    let name = &request["session"];
+    let window = json!({"key": request["key"], "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
+    engines.call(0, CONN, "session.register", window).unwrap();
+}
+
+fn check_approvals(recording: &str, still_waiting: &[&str]) {
+    let old = ReleasedDataFixture::of(recording);
     old.check_answers();
     let mut engines = old.start();
     engines.admin(0);
     for (name, request) in old.json("approvals.json").as_object().unwrap() {
         let key = &request["key"];
-        let window = json!({"key": key, "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
-        engines.call(0, CONN, "session.register", window).unwrap();
+        register_window(&mut engines, request);
 
         let read = engines.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
         let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap().to_string();
-        let must_wait = name == "waiting" || name == "closed";
+        let must_wait = still_waiting.contains(&name.as_str());
         assert_eq!(read.is_ok(), !must_wait, "{name}");
         assert_eq!(waiting.contains(request["id"].as_str().unwrap()), must_wait, "{name}");
     }

@@ -320,6 +320,11 @@ fn a_guard_of_c68df36a_still_stops_a_forbidden_call() {
 }
 
 #[test]
+fn a_guard_of_8e39a492_still_stops_a_forbidden_call() {
+    check_guard("8e39a492/guard");
+}
+
+#[test]
 fn an_exposed_conversation_of_37716577_still_cannot_answer() {
     let old = RestoredHomeFixture::of("37716577/exposure");
     let call = old.json("call.json").to_string();

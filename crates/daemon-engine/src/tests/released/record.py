@@ -24,10 +24,13 @@ from multiprocessing import get_context
 from multiprocessing.managers import BaseManager
 from typing import Any
 
+from support.guard import Desk
+from support.harnesses import ClaudeCode
 from support.lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
 from support.mcp_host import McpHost
 from support.servers import Postgres, Relay, get, node_modules, relay_command
 from support.tau import TOKEN
+from support.window_requests import choose, requests
 
 # The engines' tests expect the relay here.
 PORT = 8080
@@ -480,6 +483,7 @@ def approvals(lab: Lab, out: pathlib.Path) -> None:
     cases, agents = {}, {}
     for name in ("follow-ups", "only", "closed", "act", "read", "waiting"):
         agents[name] = open_agent(bob, name)
+        agents[name][1].tool("contacts")  # Shows the daemon that the guard runs.
         assert alice.knows(f"bob/{name}")
         text = f"A request for the agent {name}."
         alice.run("ask", f"bob/{name}", text, "--wait=1s", *(["--task"] if name == "act" else []))
@@ -504,6 +508,124 @@ def approvals(lab: Lab, out: pathlib.Path) -> None:
     assert until(lambda: bob.unread("read") == 0)
     save_home(bob, [("request.list", {})], out)
     write(out / "approvals.json", cases)
+
+
+def permissions(lab: Lab, out: pathlib.Path) -> None:
+    """Alice has `ask: open` and Carol `allow --always`. Each has a read and an unread question that is still open.
+
+    It needs 8e39a492 or later.
+    """
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    carol = Person(lab, "carol")
+    lab.join_as("carol", carol)
+    carol.welcome("bob")
+    bob.work = pathlib.Path("/")
+    assert until(lambda: bob.run("grant", "set", "carol", "--ask=request", "--yes").returncode == 0)
+
+    cases, agents = [], []
+    for sender in (alice, carol):
+        name = f"for-{sender.name}"
+        agents.append(open_agent(bob, name))
+        _, agent = agents[-1]
+        (key,) = session_keys(bob) - {case["key"] for case in cases}
+        assert sender.knows(f"bob/{name}")
+        for is_read in (True, False):
+            text = f"{'A read' if is_read else 'An unread'} question from {sender.name}."
+            sender.run("ask", f"bob/{name}", text, "--wait=1s")
+            (sent,) = (item["id"] for item in sender.cli("sent")["items"] if text in json.dumps(item))
+            if sender is carol and is_read:
+                assert until(lambda: requests(bob))
+                assert Terminal(bob).run(f"messaging allow {sent} --always --yes")[0] == 0
+            if is_read:
+                agent.hook(agent.event("UserPromptSubmit", prompt="Read your mail.", prompt_id="p1"))
+                assert text in json.dumps(agent.tool("read", id=sent))
+            assert until(lambda name=name, is_read=is_read: bob.unread(name) == (0 if is_read else 1))
+            cases.append({"id": sent, "session": name, "key": key, "text": text})
+
+    copy_from_home(bob, "harness/guards/*", out)
+    save_home(bob, [("grant.list", {}), ("request.list", {})], out)
+    write(out / "questions.json", cases)
+
+
+def held(lab: Lab, out: pathlib.Path) -> None:
+    """An agent's message and its report on a task, which both wait for Bob. It needs 99c3fbd2 or later."""
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    bob.work = pathlib.Path("/")
+    _process, agent = open_agent(bob, "api")
+    assert alice.knows("bob/api")
+    alice.cli("send", "bob/api", "--task", "Run the tests.", "--wait=delivered")
+    agent.hook(agent.event("UserPromptSubmit", prompt="Read your mail.", prompt_id="p1"))
+    (item,) = agent.tool("inbox")["items"]
+    read = agent.tool("read", id=item["id"])
+    assert "error" not in read, read
+
+    # The person's own mail begins a turn without the guard, and without the person.
+    agent.hook(agent.event("Stop", prompt_id="p1"))
+    own = bob.mail("me/api", "Go on.")
+    agent.hook(agent.event("UserPromptSubmit", prompt="<task-notification>Done.</task-notification>", prompt_id="p2"))
+    agent.tool("read", id=own)
+    agent.tool("send", to="alice/cli", text="This waits for Bob.")
+    agent.tool("task_update", taskId=item["id"], state="completed", text="This report waits for Bob.")
+    assert len(requests(bob)) == 2, requests(bob)
+    save_home(bob, [("request.list", {})], out)
+
+
+def ask_bob(lab: Lab) -> None:
+    """Has Alice ask Bob himself, which only a typed command can do."""
+    terminal = Terminal(lab.alice)
+    terminal.type("messaging ask bob 'Which port?' --no-wait; echo status $?")
+    assert terminal.shows("status 0"), terminal.screen
+
+
+def people(lab: Lab, out: pathlib.Path) -> None:
+    """Bob's confirmed author, a question from Alice, and his own for both of her devices, which are away.
+
+    It needs 8e39a492 or later.
+    """
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    laptop = Person(lab, "laptop")
+    lab.join_as("alice", laptop)
+    laptop.welcome("bob")
+    assert until(lambda: "alice/cli@laptop" in json.dumps(bob.cli("contact", "list")))
+    ask_bob(lab)
+    assert until(lambda: "Which port?" in json.dumps([bob.cli("inbox"), requests(bob)]))
+    stop(alice)
+    stop(laptop)
+
+    sh(bob, "echo one > a; git add a; git -c user.name=Alice -c user.email=alice@example.org commit -qm First")
+    terminal = Terminal(bob)
+    terminal.type("messaging why a:1 'Why one?' --no-wait; echo status $?")
+    assert terminal.shows("Who is Alice"), terminal.screen
+    terminal.type("alice")
+    assert terminal.shows("status 0"), terminal.screen
+    copy(out, home(bob) / "authors.json")
+    time.sleep(3)  # Lets the relay accept both copies.
+
+    mailbox = {"key": (home(bob) / "cli/cli.key").read_text().strip(), "agent": "cli", "name": "cli"}
+    calls = [("request.list", {}), ("mail.export", {}), ("session.register", mailbox)]
+    save_home(bob, calls, out)
+
+
+def unsent(lab: Lab, out: pathlib.Path) -> None:
+    """An answer that Bob typed in Claude Code's form, and that was not sent. It needs 8e39a492 or later."""
+    Lab._begin(lab)
+    bob = lab.bob
+    desk = Desk(lab, ClaudeCode, form=True)
+    ask_bob(lab)
+    assert desk.window.shows("alice asks you"), desk.window.screen
+    (request,) = requests(bob)
+    choose(desk.window, "Write an answer")
+    assert desk.window.shows("Only this text is sent"), desk.window.screen
+
+    # A new daemon does not know the open form.
+    bob.cli("daemon", "restart", "--yes")
+    desk.window.type("Port 8080.")
+    assert until(lambda: desk.window.keys("Enter") or desk.window.shows("Not sent.", 3)), desk.window.screen
+    copy_from_home(bob, "harness/unsent-answers/*", out)
+    write(out / "answers.json", {"request": request["id"], "text": "Port 8080."})
 
 
 def answers(lab: Lab, out: pathlib.Path) -> None:
@@ -532,7 +654,7 @@ def facts(lab: Lab, out: pathlib.Path) -> None:
     bob = person(lab, "bob")
     create_team(bob)
     _, agent = open_agent(bob, "api")
-    agent.tool("inbox")
+    agent.unchecked_tool("inbox")
     (key,) = session_keys(bob)
     write(out / "answers.json", {"key": key, "name": "api"})
     copy_from_home(bob, "harness/guards/*", out)
@@ -763,6 +885,7 @@ def scp_rules(lab: Lab, out: pathlib.Path) -> None:
 
 if __name__ == "__main__":
     parts = [team, device, host, chats, snapshot, route, worktree, review, guard, exposure, approvals, shares]
+    parts += [permissions, held, people, unsent]
     parts += [answers, facts, token, audit, audit_gaps, directory, tau, scp, scp_rules]
     for part in parts:
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:

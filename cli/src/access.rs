@@ -10,7 +10,7 @@ use messaging_ipc::methods::Method;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::{guarded_text, prompt};
+use crate::prompt;
 
 /// Who may run a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -275,9 +275,6 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
                 "this agent has SCP rules, which this command would bypass",
             )
             .with_remedy("use your SCP tools."))
-        }
-        Some(CommandAccess::Agent) if command == "spawn" => {
-            guarded_text::refuse_if_guarded(context)
         }
         Some(CommandAccess::Agent) => Ok(()),
         Some(CommandAccess::Person) if !context.caller().is_agent() => Ok(()),

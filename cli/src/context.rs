@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
-use messaging_core::ids::Ulid;
 use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::current::call::{self, Call};
@@ -27,7 +26,7 @@ use crate::globals::GlobalArgs;
 use crate::render::{self, KeyValueList};
 use crate::screen::OutputSettings;
 use crate::screen::wrap_for_stderr;
-use crate::{access, guarded_text, progress, prompt, remedy};
+use crate::{access, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,8 +43,6 @@ pub(crate) struct CliContext {
     pub(crate) environment: CliEnvironment,
     /// The properties of stdout.
     pub(crate) screen: OutputSettings,
-    /// Whether the command prints a list as JSON, with every text.
-    pub(crate) prints_whole_list: bool,
     caller: OnceLock<ProcessCallerKind>,
 }
 
@@ -56,7 +53,7 @@ impl CliContext {
         environment: CliEnvironment,
         screen: OutputSettings,
     ) -> Self {
-        Self { globals, environment, screen, prints_whole_list: false, caller: OnceLock::new() }
+        Self { globals, environment, screen, caller: OnceLock::new() }
     }
 
     /// Returns who runs the command. Detected once, no later than the first daemon call, because
@@ -418,14 +415,7 @@ impl DaemonLink<'_> {
         params: Value,
     ) -> Result<Value, CliError> {
         access::check_call_access(self.context, method)?;
-        let call = async {
-            match self.caller() {
-                ProcessCallerKind::Agent(agent) if guarded_text::applies_to(method) => {
-                    guarded_text::call(self.context, &self.client, &agent.key, method, params).await
-                }
-                _ => Ok(self.client.call_json(method, params).await?),
-            }
-        };
+        let call = self.client.call_json(method, params);
 
         // The box keeps this large future out of every command's own.
         let result = Box::pin(self.run_timed(method.name(), what, call)).await;
@@ -433,11 +423,6 @@ impl DaemonLink<'_> {
             Some(remedy) => fault.with_remedy(remedy),
             None => fault,
         })
-    }
-
-    /// Must precede printing an event about a task. Errors: its text is withheld from an agent.
-    pub(crate) async fn release_task(&self, task: Ulid) -> Result<(), CliError> {
-        guarded_text::release_task(self.context, &self.client, task).await
     }
 
     /// Calls a method by its name.

@@ -109,7 +109,7 @@ pub(crate) fn untested_version_warning(
     let tested = harness.row().versions?.tested;
     let version = version.filter(|version| version.0 > tested.0)?;
     Some(format!(
-        "version {version} is untested (the last is {tested}), so it may have no tools, delivery or guard"
+        "version {version} is untested (the last is {tested}), so it may have no tools or delivery"
     ))
 }
 

@@ -50,7 +50,6 @@ mod files;
 mod globals;
 mod grants;
 mod groups;
-mod guarded_text;
 mod harness_setup;
 mod health;
 mod history_retention;

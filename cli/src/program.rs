@@ -5,17 +5,15 @@ use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, FromArgMatches as _};
 use messaging_runtime::log::diagnostics;
 
-use crate::args::{CliArgs, build_clap_command, parse};
+use crate::args::{build_clap_command, parse};
 use crate::commands::CliCommand;
 use crate::context::CliContext;
 use crate::environment::CliEnvironment;
 use crate::error::{CliError, ErrorFormat};
 use crate::event_loop::build_runtime;
 use crate::exit::CliExitCode;
-use crate::globals::GlobalArgs;
 use crate::reference::SiblingProgramsFn;
 use crate::render::CliOutput;
 use crate::screen::OutputSettings;
@@ -48,9 +46,6 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
             // user only asked for help.
             let is_hook = status != CliExitCode::Done
                 && usage::command_name_from_args(&args) == "messaging hook";
-            if is_hook {
-                block_guarded_call(&args, environment);
-            }
             return if is_hook { CliExitCode::Done } else { status }.into();
         }
     };
@@ -63,8 +58,6 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
     if let Err(fault) = access::check_access(&context, &cli.path) {
         return print_outcome(&context, Err(fault)).into();
     }
-    context.prints_whole_list =
-        context.globals.json && ["inbox", "task list"].contains(&cli.path.as_str());
     if access::acts_as_agent(&context, &cli.path) {
         context.screen = context.screen.for_model();
     }
@@ -110,16 +103,6 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
         Some(outcome) => print_outcome(&context, outcome).into(),
         None => CliExitCode::Interrupted.into(),
     }
-}
-
-/// Keeps a hook with a wrong flag from letting a guarded call pass.
-fn block_guarded_call(args: &[OsString], environment: CliEnvironment) -> Option<()> {
-    let matches = CliArgs::command().ignore_errors(true).try_get_matches_from(args).ok()?;
-    let globals = GlobalArgs::from_arg_matches(&matches).ok()?;
-    let screen = OutputSettings::detect(&globals, &environment);
-    let place = CliContext::new(globals, environment, screen).socket_location().ok()?;
-    messaging_harness::hook::block_guarded_call(&place);
-    Some(())
 }
 
 /// Prints a command's report or its error.

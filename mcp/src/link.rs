@@ -11,16 +11,14 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::AttachmentPolicy;
-use messaging_harness::guard::release::{GuardedTextFilter, WithheldTextError};
 use messaging_harness::provider::window;
-use messaging_harness::session_facts::{SessionFact, SessionFacts};
+use messaging_harness::session_facts::{self, SessionFact, SessionFacts};
 use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_ipc::current::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
-use messaging_ipc::latest::GuardedSender;
-use messaging_ipc::methods::{Method, SenderText};
+use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
@@ -321,6 +319,7 @@ impl McpDaemonLink {
                 // Without a session file, hooks stay silent but the tools still work.
                 self.log.write(LogSeverity::Info, "mcp.no_seat", &[]);
             }
+            session_facts::remove_old(&self.place);
             session_file.map(StdMutex::new)
         });
         match session_file {
@@ -358,6 +357,11 @@ impl McpDaemonLink {
         })?;
         *open = Some(connection.clone());
         Ok(connection)
+    }
+
+    /// Returns the connection that holds the session.
+    pub(crate) async fn client(&self) -> Result<Client, ClientError> {
+        Ok(self.open().await?.client)
     }
 
     async fn connect(&self) -> Result<McpDaemonConnection, ClientError> {
@@ -515,53 +519,7 @@ impl AgentLink for McpDaemonLink {
         .await
     }
 
-    async fn release(&self, id: Ulid) -> Result<Option<String>, LinkError> {
-        let Some((gate, client)) = self.guarded_text_filter().await? else { return Ok(None) };
-        gate.start_guard_for_items(&client, vec![id]).await.map_err(withheld_error)
-    }
-
     async fn call(&self, method: Method, params: Value) -> Result<Value, LinkError> {
-        let mut result = self.call_daemon(method, params).await?;
-        if matches!(method.sender_text(), SenderText::Listed(_))
-            && let Some((gate, client)) = self.guarded_text_filter().await?
-        {
-            gate.withhold_guarded_text(&client, method, &mut result)
-                .await
-                .map_err(withheld_error)?;
-        }
-        Ok(result)
-    }
-}
-
-impl McpDaemonLink {
-    /// Returns whose turn it is, if it is guarded. `turn` is the id that the harness gave the call's turn.
-    pub(crate) async fn guarded_sender(
-        &self,
-        turn: Option<&str>,
-    ) -> Result<Option<GuardedSender>, LinkError> {
-        // `session` waits for a successor if the daemon was upgraded.
-        let key = self.session().await?.key;
-        if let Some((harness, facts)) = Harness::parse(self.agent().as_str()).zip(self.facts()) {
-            facts.record_server_call(harness);
-        }
-
-        let gate = GuardedTextFilter::of(&self.place, &key, turn).map_err(withheld_error)?;
-        Ok(gate.and_then(|gate| gate.guarded_sender().cloned()))
-    }
-
-    /// Returns the connection that holds the session.
-    pub(crate) async fn client(&self) -> Result<Client, ClientError> {
-        Ok(self.open().await?.client)
-    }
-
-    async fn guarded_text_filter(&self) -> Result<Option<(GuardedTextFilter, Client)>, LinkError> {
-        let connection = self.open().await.map_err(|error| link_error(&error))?;
-        Ok(GuardedTextFilter::of(&self.place, &connection.session.key, None)
-            .map_err(withheld_error)?
-            .map(|gate| (gate, connection.client)))
-    }
-
-    async fn call_daemon(&self, method: Method, params: Value) -> Result<Value, LinkError> {
         let connection = self.open().await.map_err(|error| link_error(&error))?;
         let result = connection.client.call_raw(method.name(), Some(params.clone()), None).await;
         match result {
@@ -602,10 +560,6 @@ async fn forward_events(
 fn lock(session_file: &StdMutex<SessionFile>) -> MutexGuard<'_, SessionFile> {
     // Poisoning can be ignored, because each change is a single statement.
     session_file.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn withheld_error(WithheldTextError { code, message }: WithheldTextError) -> LinkError {
-    LinkError::new(code, message)
 }
 
 fn link_error(error: &ClientError) -> LinkError {

@@ -64,8 +64,6 @@ async fn notification_text(
     items: &BTreeSet<Ulid>,
 ) -> Option<(String, usize)> {
     let session = tools.link().try_register().await?;
-    // During a guard the hooks choose what is shown.
-    tools.link().guarded_sender(None).await.ok()?.is_none().then_some(())?;
     let list_params = object!({ "key": session.key, "unreadOnly": true, "limit": LOOK });
     let page = tools.link().call(Method::InboxList, list_params).await.ok()?;
     let page: InboxPage = json::decode(&page).ok()?;

@@ -9,7 +9,6 @@ use messaging_core::json;
 use messaging_harness::session_file::{SessionFile, worker};
 use messaging_harness::table::Harness;
 use messaging_harness::{approval, form, why_tool};
-use messaging_ipc::latest::GuardedSender;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
 use messaging_worker::WorkerHarness;
@@ -41,9 +40,6 @@ const GUARDED_PEER: &str = "messaging/guardedPeer";
 /// The members of a call's `_meta` that name its conversation. In a Codex subagent `threadId` is
 /// the subagent's, and `sessionId` its parent's.
 const CONVERSATION: [&str; 2] = ["sessionId", "threadId"];
-
-/// The member of a call's `_meta` in which Codex describes the turn that made it.
-const CODEX_TURN: &str = "x-codex-turn-metadata";
 
 /// The advice given to a model when a call that uses files was not approved.
 const FILES_REMEDY: &str = "attach a file's name and content instead, or read the message without \
@@ -233,9 +229,8 @@ impl ServerHandler for McpServer {
             );
         }
 
-        let turn_id = context.meta.get(CODEX_TURN).and_then(|about| about["turn_id"].as_str());
         if request.name == why_tool::TOOL && self.offers_why() {
-            return Ok(match why::call(tools.link(), turn_id, arguments).await {
+            return Ok(match why::call(tools.link(), arguments).await {
                 Ok(text) => CallToolResult::success(vec![ContentBlock::text(text)]),
                 Err(error) => {
                     to_call_result(ToolCallResult { result: Err(error), news: None }, None)
@@ -246,24 +241,14 @@ impl ServerHandler for McpServer {
 
         let sender =
             match context.meta.get(GUARDED_PEER).map(|peer| PersonId::parse(peer.as_str()?).ok()) {
-                Some(Some(peer)) => Some(GuardedSender::new(peer, None)),
+                Some(Some(peer)) => Some(peer),
                 Some(None) => {
                     return refuse(
                         Code::GuardedTurn,
                         format!("_meta[\"{GUARDED_PEER}\"] is not a person's id"),
                     );
                 }
-                None if !self.list.iter().any(|tool| tool.name == request.name) => None,
-                None => match tools.link().guarded_sender(turn_id).await {
-                    Ok(sender) => sender,
-                    Err(error) => {
-                        return Ok(to_call_result(
-                            ToolCallResult { result: Err(error.into()), news: None },
-                            None,
-                        )
-                        .into());
-                    }
-                },
+                None => None,
             };
         let answer = match &sender {
             None => tools.call(&request.name, arguments, &call_id).await,

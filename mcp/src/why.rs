@@ -77,12 +77,8 @@ pub(crate) fn definition() -> Tool {
 }
 
 /// Returns the text for the model.
-pub(crate) async fn call(
-    link: &McpDaemonLink,
-    turn: Option<&str>,
-    arguments: Value,
-) -> Result<String, ToolError> {
-    let search = WhySearch::admit(link, turn, &arguments).await?;
+pub(crate) async fn call(link: &McpDaemonLink, arguments: Value) -> Result<String, ToolError> {
+    let search = WhySearch::admit(link, &arguments).await?;
     let arguments = serde_json::from_value::<WhyArguments>(arguments).ok();
     let arguments = arguments
         .filter(|arguments| arguments.question.as_ref().is_none_or(|text| text.chars().count() <= MAX_QUESTION_CHARS))
@@ -107,11 +103,7 @@ pub(crate) async fn call(
 const IN_TERMINAL: &str = "tell your person to run `messaging why FILE:LINE` in a terminal.";
 
 impl WhySearch {
-    async fn admit(
-        link: &McpDaemonLink,
-        turn: Option<&str>,
-        arguments: &Value,
-    ) -> Result<Self, ToolError> {
+    async fn admit(link: &McpDaemonLink, arguments: &Value) -> Result<Self, ToolError> {
         let session = link.session().await?;
         let session_file = session_file::of_this_host(link.place())
             .into_iter()
@@ -124,9 +116,6 @@ impl WhySearch {
         let access = access.map_err(|_| refuse(WhyRefusal::Unknown))?;
         if let Some(refusal) = access.refusal {
             return Err(refuse(refusal));
-        }
-        if link.guarded_sender(turn).await?.is_some() {
-            return Err(refuse(WhyRefusal::UntrustedText));
         }
 
         let LoadedSessionFile { record, .. } =

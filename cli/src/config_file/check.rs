@@ -24,8 +24,6 @@ pub(crate) enum ConfigCheckOutcome {
         unknown: Vec<String>,
         /// Whether credentials in messages are refused.
         refuse_secrets: bool,
-        /// Whether hooks enforce guarded turns.
-        enforces_guard: bool,
         /// Whether windows show lines about requests.
         shows_window_lines: bool,
         /// Whether windows ask about requests in a form.
@@ -75,7 +73,6 @@ pub(crate) fn check_file(path: &std::path::Path) -> Result<ConfigCheckOutcome, C
             .filter_map(|key| key.logged().as_str().map(str::to_owned))
             .collect(),
         refuse_secrets: config.refuse_secrets,
-        enforces_guard: config.enforces_guard,
         shows_window_lines: config.shows_window_lines,
         shows_window_forms: config.shows_window_forms,
     })

@@ -207,10 +207,6 @@ pub(super) fn check_config(home: &Path) -> DoctorCheck {
             "outbound.refuseSecrets is off: messages are not checked for credentials",
             "set it to true, unless you are sure.",
         ),
-        Ok(ConfigCheckOutcome::Valid { enforces_guard: false, .. }) => DoctorCheck::ok(
-            "config",
-            "valid; guard.mode is advise, so the guard on a teammate's request is only advice",
-        ),
         Ok(ConfigCheckOutcome::Valid { .. }) => DoctorCheck::ok("config", "valid"),
         Err(fault) => DoctorCheck::fail("config", fault.message, remedy),
     }

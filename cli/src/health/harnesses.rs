@@ -6,11 +6,9 @@
 
 use std::path::{Path, PathBuf};
 
-use messaging_harness::guard::outdated_server;
-use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
-use messaging_harness::table::{Harness, WakeMethod, codex};
+use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::version::HarnessVersion;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::ListAgents;
@@ -57,7 +55,6 @@ pub(super) async fn check_all_harnesses(
         let agents: Vec<_> = open_agents.iter().filter(runs_harness).cloned().collect();
         let mut has_form_hooks = false;
         let mut wake_setups = Vec::new();
-        let mut is_set_up = false;
         for scope in scopes(&current_dir, &places) {
             let edited_files = SetupEditedFiles::of(harness, &scope, &places, &home);
             let check_target = HarnessCheckTarget {
@@ -77,7 +74,6 @@ pub(super) async fn check_all_harnesses(
                         &places,
                         &current_dir,
                     ));
-                    is_set_up = true;
                     has_form_hooks |= installed.wakes && !installed.lacks_form_hooks;
                     if installed.wakes {
                         wake_setups.push(scope);
@@ -85,18 +81,6 @@ pub(super) async fn check_all_harnesses(
                 }
                 Err(damage) => checks.push(damage),
             }
-        }
-        if is_set_up
-            && harness == Harness::Codex
-            && codex::has_live_web_search(&places, &current_dir)
-        {
-            let message = "web search is live and runs no hook, so a guarded turn can send what \
-                           it has read to any site";
-            let remedy = "set web_search = \"disabled\" in Codex's config.toml, if people without \
-                          your trust ask this agent.";
-            checks.push(
-                DoctorCheck::warn(harness.name(), message, remedy).with_code("web_search_live"),
-            );
         }
         checks.extend(check_wake_processes(&agents, harness, &wake_setups));
         checks.extend(super::window::check_open_windows(context, &agents, harness, has_form_hooks));
@@ -106,7 +90,6 @@ pub(super) async fn check_all_harnesses(
                 .map(|words| DoctorCheck::ok(harness.name(), words)),
         );
     }
-    checks.extend(check_outdated_servers(context));
     checks
 }
 
@@ -131,23 +114,6 @@ pub(super) fn check_any_is_set_up(context: &CliContext) -> Option<DoctorCheck> {
     (!is_any_set_up(context)).then(|| {
         DoctorCheck::warn("harnesses", message, "run `messaging init`.").with_code("not_set_up")
     })
-}
-
-/// Names the open agents whose MCP server has another version.
-fn check_outdated_servers(context: &CliContext) -> Vec<DoctorCheck> {
-    let sessions = context.socket_location().map(|place| outdated_server::sessions(&place));
-    let warning_for_session = |session: SessionFileRecord| {
-        let harness = Harness::parse(session.agent.as_str())?;
-        let message = format!(
-            "the agent {} still runs an MCP server of another version (process {}), which cannot \
-             guard a teammate's request",
-            session.name, session.server.pid
-        );
-        let remedy =
-            format!("run `messaging daemon restart`. If this stays, restart {}.", harness.title());
-        Some(DoctorCheck::warn(harness.name(), message, remedy).with_code("server_outdated"))
-    };
-    sessions.into_iter().flatten().filter_map(warning_for_session).collect()
 }
 
 /// Returns why a harness would not run our hooks in a folder, and how to fix it.
@@ -317,7 +283,7 @@ impl HarnessCheckTarget<'_> {
                 "the hooks are configured, but the MCP server is not",
             ),
             (
-                installed.is_outdated && !installed.fails_open,
+                installed.is_outdated,
                 "setup_outdated",
                 if installed.wakes && installed.lacks_form_hooks {
                     "the setup is from an older version, or incomplete, so a request shows no form"
@@ -345,37 +311,16 @@ impl HarnessCheckTarget<'_> {
                 checks.push(self.warn(code, message, next));
             }
         }
-        if installed.fails_open {
-            let message = "the hooks are from an older version: if one is killed or times out, a \
-                           guarded turn's call runs unchecked";
-            let last_step = if self.harness.row().hooks.needs_trust {
-                format!(
-                    "Then start `{program}` in a terminal, and trust the changed hook when it \
-                     asks. Until you do, {title} skips it."
-                )
-            } else {
-                format!("Then restart {title}.")
-            };
-            checks.push(self.warn("setup_outdated", message, format!("{FIX} {last_step}")));
-        }
         if installed.is_doubled {
             let message = "both the plugin and `messaging setup` add the tools";
             let next = "run `claude plugin uninstall messaging@messaging`.";
             checks.push(self.warn("setup_doubled", message, next));
         }
-        if !self.written.last_options(installed).no_hooks {
-            let reason = |setup: &InstalledHarnessSetup| {
-                setup.hooks_disabled_reason(self.harness, self.scope, places, here)
-            };
-            // An older Codex leaves `onFailure` out of the hash that records its trust.
-            let is_older = version
-                .zip(self.harness.row().versions)
-                .is_some_and(|(version, known)| version < known.tested);
-            if let Some(blocked) = reason(installed)
-                && (!is_older || reason(&installed.clone().without_on_failure()).is_some())
-            {
-                checks.push(self.disabled_hooks_check(blocked));
-            }
+        if !self.written.last_options(installed).no_hooks
+            && let Some(blocked) =
+                installed.hooks_disabled_reason(self.harness, self.scope, places, here)
+        {
+            checks.push(self.disabled_hooks_check(blocked));
         }
 
         let untested = untested_version_warning(self.harness, version);
@@ -393,14 +338,6 @@ impl HarnessCheckTarget<'_> {
                 self.harness.name(),
                 format!("{installed_features} are set up{}", self.scope_suffix()),
             ));
-        }
-        let has_no_hooks = checks.iter().filter_map(|check| check.code).any(|code| {
-            code.starts_with("hooks_") || code == "folder_untrusted" || code == "managed_settings"
-        });
-        if (has_no_hooks || !self.harness.enforces_guard())
-            && let Some(last) = checks.last_mut()
-        {
-            last.message.push_str("; the guard on a teammate's request is only advice here");
         }
         if let Some((version, known)) = version.zip(self.harness.row().versions)
             && version > known.tested

@@ -3,9 +3,8 @@
 
 use std::path::Path;
 
-use messaging_actions::guard_promise::GUARDED;
 use messaging_core::ids::SessionName;
-use messaging_harness::session_facts::{GuardStatus, SessionFact, SessionFacts};
+use messaging_harness::session_facts::{SessionFact, SessionFacts};
 use messaging_harness::table::Harness;
 use messaging_ipc::results::people::AgentView;
 
@@ -17,7 +16,6 @@ use crate::context::CliContext;
 struct WindowSettings {
     has_lines: bool,
     has_forms: bool,
-    has_guard: bool,
 }
 
 /// Checks the open windows of one harness.
@@ -30,7 +28,7 @@ pub(super) fn check_open_windows(
     let (Ok(home), Ok(place)) = (context.home(), context.socket_location()) else {
         return Vec::new();
     };
-    if !harness.enforces_guard() {
+    if !harness.has_hook_before_tool() {
         return Vec::new();
     }
     let settings = WindowSettings::read(&home);
@@ -38,14 +36,14 @@ pub(super) fn check_open_windows(
     let mut checks = Vec::new();
     for AgentView { agent, .. } in agents {
         let Some(facts) = SessionFacts::of_agent(&place, agent) else { continue };
-        checks.push(settings.check_guard(harness, agent, &facts, has_form_hooks));
+        checks.push(settings.check_window(harness, agent, &facts, has_form_hooks));
 
         if facts.has(SessionFact::ShellPrints) {
             let effect = if harness == Harness::Codex && facts.has(SessionFact::ShellPrintsBracket)
             {
                 "Codex takes it for broken JSON, and may stop every tool call"
             } else {
-                "The guard still runs, but messages wait for the end of a turn, and only the window can answer its permission prompts"
+                "Messages wait for the end of a turn, and only the window can answer its permission prompts"
             };
             let message = format!("the shell of {agent}'s hooks prints text. {effect}");
             let remedy = "make ~/.zshenv, or the file in BASH_ENV or CLAUDE_CODE_SHELL_PREFIX, print only in an interactive shell.";
@@ -59,67 +57,37 @@ pub(super) fn check_open_windows(
 impl WindowSettings {
     fn read(home: &Path) -> Self {
         match check_file(&home.join("config.json")) {
-            Ok(ConfigCheckOutcome::Valid {
-                shows_window_lines,
-                shows_window_forms,
-                enforces_guard,
-                ..
-            }) => Self {
-                has_lines: shows_window_lines,
-                has_forms: shows_window_forms,
-                has_guard: enforces_guard,
-            },
-            _ => Self { has_lines: true, has_forms: true, has_guard: true },
+            Ok(ConfigCheckOutcome::Valid { shows_window_lines, shows_window_forms, .. }) => {
+                Self { has_lines: shows_window_lines, has_forms: shows_window_forms }
+            }
+            _ => Self { has_lines: true, has_forms: true },
         }
     }
 
-    fn check_guard(
+    fn check_window(
         &self,
         harness: Harness,
         agent: &SessionName,
         facts: &SessionFacts,
         has_form_hooks: bool,
     ) -> DoctorCheck {
-        let fault = match facts.guard_status() {
-            GuardStatus::Runs => {
-                let guard = if self.has_guard { "runs" } else { "is only advice" };
-                let line = self.describe_line(harness, facts);
-                let form = self.describe_form(harness, facts, has_form_hooks);
-                return DoctorCheck::ok(
-                    harness.name(),
-                    format!(
-                        "the guard {guard} in {agent}, where a request shows {line} and {form}. {GUARDED}"
-                    ),
-                );
-            }
-            GuardStatus::Unknown if facts.has(SessionFact::HooksWrapped) => {
-                "is hidden from our hooks by CLAUDE_CODE_SHELL_PREFIX, whose script must end with `exec`. A request shows no form there, and is not guarded"
-            }
-            GuardStatus::Unknown if !facts.has(SessionFact::CallUnchecked) => {
-                return DoctorCheck::ok(
-                    harness.name(),
-                    format!(
-                        "no hook has run in {agent} so far, so the guard is not known to run there"
-                    ),
-                );
-            }
-            GuardStatus::Unknown => {
-                "runs none of our hooks, so a request that you allow there is not guarded"
-            }
-            GuardStatus::Broken if facts.has(SessionFact::DenialIgnored) => {
-                "ran a call that the guard had denied, so it is refused guarded requests"
-            }
-            GuardStatus::Broken => {
-                "does not run our hook before a tool, so it is refused guarded requests"
-            }
-        };
-
-        let remedy = format!(
-            "enable our hooks under /hooks, and restart {}. Until then, use `messaging answer`.",
-            harness.title()
-        );
-        DoctorCheck::warn(harness.name(), format!("the agent {agent} {fault}"), remedy)
-            .with_code("guard_not_running")
+        if facts.has(SessionFact::HookRan) {
+            let line = self.describe_line(harness, facts);
+            let form = self.describe_form(harness, facts, has_form_hooks);
+            DoctorCheck::ok(
+                harness.name(),
+                format!("in {agent}, a request shows {line} and {form}"),
+            )
+        } else if facts.has(SessionFact::HooksWrapped) {
+            let message = format!(
+                "CLAUDE_CODE_SHELL_PREFIX hides the agent {agent} from our hooks, so it sees messages only when it calls a \
+                 messaging tool"
+            );
+            let remedy = format!("end that script with `exec`, and restart {}.", harness.title());
+            DoctorCheck::warn(harness.name(), message, remedy).with_code("hooks_wrapped")
+        } else {
+            DoctorCheck::ok(harness.name(), format!("no hook has run in {agent} so far"))
+        }
     }
 
     fn describe_line(&self, harness: Harness, facts: &SessionFacts) -> &'static str {
@@ -146,8 +114,6 @@ impl WindowSettings {
             return "no form".to_owned();
         } else if !self.has_forms {
             Some("window.form is false")
-        } else if !self.has_guard {
-            Some("guard.mode is advise")
         } else if !has_form_hooks {
             Some("it needs all the hooks of --wake")
         } else {

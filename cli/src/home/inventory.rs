@@ -229,12 +229,14 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
         ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
         (["providers"], "json") => has_members(path, &["server", "provider"]),
         (["guards"], "mark") => is_empty(),
-        (["guards"], "periods") => has_members(path, &["periods"]),
-        (["guards"], "result") => has_members(path, &["ownAnswer"]),
-        (["guards"], "guard" | "turn") => has_members(path, &["sender", "exemptSubagents"]),
         (["guards"], "session") if stem.ends_with(".name") => {
             serde_json::from_slice::<SessionName>(&read_file_start(path)).is_ok()
         }
+        // Only versions before 0.8.0 wrote the other files there.
+        (["guards"], "exposure") => has_members(path, &["sender"]),
+        (["guards"], "periods") => has_members(path, &["periods"]),
+        (["guards"], "result") => has_members(path, &["ownAnswer"]),
+        (["guards"], "guard" | "turn") => has_members(path, &["sender", "exemptSubagents"]),
         (["guards"], "session") => has_members(path, &["conversation", "hasWindow"]),
         (["merges"], "lock") => is_hex(stem, 12) && is_empty(),
         (["logs"], "log" | "guarded") | (["workers", _], "json") => Ulid::parse(stem).is_ok(),

@@ -3,7 +3,6 @@
 
 use messaging_client::{Client, Place};
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_harness::session_facts::{GuardStatus, SessionFacts};
 use messaging_ipc::current::call;
 use messaging_ipc::exchange::ExchangeState;
 use messaging_ipc::params::Nothing;
@@ -20,17 +19,15 @@ pub const GUARDED: &str = "The guard is best effort, so allowing a request may s
 const FOR_PERSON: &str = "This request is for you, so no agent gets it.";
 const UNKNOWN: &str = "The guard is not known to run there, because the window is closed or none of our hooks has run in it. \
     The agent may use all its tools for this request, and quote its conversation. To answer yourself instead, run `messaging answer`.";
-const BROKEN: &str = "The guard does not run in that window, so the agent will be refused this request; `messaging doctor` says why. \
-    To answer yourself instead, run `messaging answer`.";
 const OFF: &str = "The guard does not run for this request, because you trust its sender or guard.mode is advise. \
     The agent may use all its tools, and quote its conversation. To answer yourself instead, run `messaging answer`.";
 
 /// Returns a warning, unless the guard is known to run for this request.
 pub(crate) fn warning(
-    place: &Place,
+    _place: &Place,
     attention: &Attention,
     request: Ulid,
-    agent: &SessionName,
+    _agent: &SessionName,
 ) -> Option<&'static str> {
     if attention
         .exchanges
@@ -41,13 +38,7 @@ pub(crate) fn warning(
         return Some(OFF);
     }
 
-    match SessionFacts::of_agent(place, agent)
-        .map_or(GuardStatus::Unknown, |facts| facts.guard_status())
-    {
-        GuardStatus::Runs => None,
-        GuardStatus::Unknown => Some(UNKNOWN),
-        GuardStatus::Broken => Some(BROKEN),
-    }
+    Some(UNKNOWN)
 }
 
 /// Completes the daemon's description of what an answer to a request will do.

@@ -7,7 +7,6 @@ use std::time::Duration;
 use messaging_client::Place;
 use messaging_core::ids::SessionName;
 use messaging_harness::collision::EditCollisionInspector;
-use messaging_ipc::latest::RequestView;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::offer::OffersFile;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
@@ -15,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::fresh_answer::FreshAnswer;
 use crate::overview::DeviceOverview;
-use crate::{guard_promise, workers};
+use crate::workers;
 
 /// The time between two checks of whether unmerged work has been merged.
 const CHECK_MERGES: Duration = Duration::from_secs(5);
@@ -81,7 +80,7 @@ impl LocalOverviewSource {
         overview.waiting.clone_from(&self.waiting);
     }
 
-    /// Adds the offers, warnings and providers that the requests' choices name.
+    /// Adds the offers and providers that the requests' choices name.
     pub(crate) async fn add_request_facts(&mut self, overview: &mut DeviceOverview) {
         if !overview.requests.is_empty() {
             // An unreadable file runs no offer, and `doctor` reports it.
@@ -90,17 +89,6 @@ impl LocalOverviewSource {
 
         self.fresh_providers.retain(|_, (_, found_at)| found_at.elapsed() < CHECK_PROVIDERS);
         for request in &overview.requests {
-            if let RequestView::Message(held) | RequestView::Task(held) = request
-                && let Some(warning) = guard_promise::warning(
-                    &Place::home(&self.home),
-                    &overview.attention,
-                    held.id,
-                    &held.to,
-                )
-            {
-                overview.guard_warnings.insert(held.id, warning);
-            }
-
             let Ok(fresh) = FreshAnswer::of(request, &overview.sessions) else { continue };
             if !fresh.is_agent_closed || !overview.request_texts.contains_key(&request.id()) {
                 continue;

@@ -47,7 +47,7 @@ pub struct PermissionPromptField {
     pub text: LosslessEscapedText,
 }
 
-/// Lists the guarded sender, the worker's task, the tool, its folder, and the files that it reaches through links.
+/// Lists the worker's task, the tool, its folder, and the files that it reaches through links.
 #[must_use]
 pub fn prompt_context_rows(approval: &Approval) -> Vec<(&'static str, String)> {
     let tool_and_folder = [("Tool", &approval.tool), ("Folder", &approval.folder)];
@@ -60,18 +60,13 @@ pub fn prompt_context_rows(approval: &Approval) -> Vec<(&'static str, String)> {
         )
     });
     let task = approval.task_title.iter().map(|title| ("Task", title.one_line(64)));
-    let sender = approval
-        .sender_name()
-        .into_iter()
-        .map(|sender| ("For", format!("{sender}, who is guarded")));
-    sender.chain(task).chain(escaped_values).collect()
+    task.chain(escaped_values).collect()
 }
 
 /// Says what allowing the call once does.
 #[must_use]
 pub fn once_question(approval: &Approval) -> String {
-    let sender_suffix = approval.sender_name().map(|sender| format!(" for {sender}"));
-    format!("Allow this call of {}{}, once.", approval.asker(), sender_suffix.unwrap_or_default())
+    format!("Allow this call of {}, once.", approval.asker())
 }
 
 /// Says what the answer `always` does.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use messaging_client::Place;
 use messaging_harness::provider::window::WindowProvider;
-use messaging_harness::session_facts::{GuardStatus, SessionFacts};
+use messaging_harness::session_facts::{SessionFact, SessionFacts};
 use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_runtime::files;
 use messaging_runtime::hosting::RendezvousToken;
@@ -58,7 +58,7 @@ fn session_facts_of_version_99c3fbd2_open_intact() {
     let key = serde_json::from_value(recorded["key"].clone()).unwrap();
     let facts = SessionFacts::of_key(&Place::home(home.path()), &key);
     assert_eq!(json!(facts.name()), recorded["name"]);
-    assert_eq!(facts.guard_status(), GuardStatus::Broken);
+    assert!(facts.has(SessionFact::HookRan));
 }
 
 #[test]

@@ -15,7 +15,7 @@ use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::program;
 use messaging_worker::{
     ChangesByFile, CheckObserver, RUN_SEPARATOR, WorkerHarness, WorkerJob, WorkerRequest,
-    WorkerRunRecord, read_guarded_log_end, read_log_end,
+    WorkerRunRecord, read_log_end,
 };
 
 use crate::content::DiffRequest;
@@ -78,7 +78,6 @@ pub fn installed_harnesses() -> Vec<WorkerHarness> {
 /// Reads the end of a worker's log for the person. It follows the logs of its earlier runs.
 pub fn read_log_tail(place: &Place, task: &Ulid) -> io::Result<String> {
     let mut text = read_log_end(place, task, SHOWN_BYTES)?;
-    text.extend(read_guarded_log_end(place, task, SHOWN_BYTES));
     let earlier_runs = WorkerRunRecord::of_task(place, task).map(|record| record.earlier);
 
     for run in earlier_runs.unwrap_or_default().iter().rev() {

@@ -2,22 +2,18 @@
 //! new.
 //! Spec: §11 "After-tool delivery", "Clients"
 //!
-//! On any error the hook prints nothing and exits successfully, except that a guarded turn's call is then
-//! denied. The debug log has the cause. It acts as the session of the MCP server that the same harness started ([`crate::session_file`]).
+//! On any error the hook prints nothing and exits successfully. The debug log has the cause. It acts as the session of the MCP
+//! server that the same harness started ([`crate::session_file`]).
 //!
-//! [`run`] reads the event, and `handle_event` passes it on: first to `guarded_call` or `exposure`, then to `tool_call` before a tool, or else to
-//! `turn_event`, which shows `news` and lets `stop` decide whether the turn may end. `window` adds what only the person sees.
+//! [`run`] reads the event, and `handle_event` passes it on: to `tool_call` before a tool, or else to `turn_event`, which shows
+//! `news` and lets `stop` decide whether the turn may end. `window` adds what only the person sees.
 
 mod activity;
 pub mod direct;
-pub(crate) mod exposure;
 mod facts;
 mod folder_move;
-mod guard;
-mod guarded_call;
-mod guarded_ids;
 mod news;
-mod outdated_server;
+mod old_guard;
 mod output;
 mod session;
 mod session_lookup;
@@ -27,7 +23,7 @@ mod turn_event;
 mod why_call;
 mod window;
 
-use std::io::{BufRead, Read, Write};
+use std::io::{BufRead, Read};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -39,14 +35,11 @@ use messaging_core::random::Random;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::shapes::{InboxItem, SessionState};
 use messaging_runtime::entropy::SystemRandom;
-use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::log::diagnostics::elapsed_ms;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use self::output::{HookOutput, HookStreams};
-use crate::guard::state::is_host_guarded;
-use crate::guard::text::FAILED;
 use crate::hook_state::HookState;
 use crate::input::{Harness, HookEvent, HookEventKind, HookInputError};
 use crate::note::HookNoteLimits;
@@ -68,6 +61,9 @@ const END: Duration = Duration::from_millis(1_500);
 const INPUT_BYTES: u64 = 64 * 1_024 * 1_024;
 /// The longest time to wait for workers when the agent's turn ends, in seconds.
 pub const MOST_WAIT: u64 = 3_600;
+
+/// What the model is told about a denied call, before the person's reason.
+pub const DENIED: &str = "Your person denied this call.";
 
 /// The user's hook options.
 #[derive(Clone, Debug, Default)]
@@ -129,20 +125,17 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     let start = Instant::now();
     let streams = Arc::new(HookStreams::default());
     let extra_seconds = Arc::new(AtomicU64::new(0));
-    // What a failure prints. It is unset until the event is known.
-    let last_resort = Arc::new(OnceLock::<Option<HookOutput>>::new());
+    // What a failure prints, if anything.
+    let last_resort = Arc::new(OnceLock::<HookOutput>::new());
     let give_up = {
         let streams = Arc::clone(&streams);
         let last_resort = Arc::clone(&last_resort);
-        let place = place.cloned();
         move |outcome: &str| {
             // If printing has begun, let it finish, so that no partial document is written.
             if streams.claim() {
                 log_end(outcome, start);
-                match last_resort.get() {
-                    Some(Some(denial)) => _ = streams.write(denial),
-                    Some(None) => {}
-                    None => block_if_guarded(place.as_ref()),
+                if let Some(output) = last_resort.get() {
+                    streams.write(output);
                 }
                 streams.exit();
             }
@@ -161,11 +154,7 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
         give_up("timed out");
     });
 
-    let event = read_event(harness);
-    if let Err(HookInputError::Unreadable(_) | HookInputError::Json(_)) = event {
-        block_if_guarded(place);
-    }
-    let Ok(event) = event else { return log_end("input ignored", start) };
+    let Ok(event) = read_event(harness) else { return log_end("input ignored", start) };
     let Some(home_location) = place else { return log_end("no home", start) };
     if matches!(event.kind, HookEventKind::Stop { .. }) && !options.wait_workers.is_zero() {
         extra_seconds
@@ -176,7 +165,11 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
             .store(activity::MOST_WAIT.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);
     }
     let mut hook = HookHandler { harness, place: home_location, options, event };
-    last_resort.get_or_init(|| hook.encode(&hook.output_after_failure()?));
+    // A prompt that only brings a line must never reach the model.
+    let fallback = hook.line_prompt_blocker().map(|block| block(window_line::FALLBACK));
+    if let Some(output) = fallback.and_then(|document| hook.encode(&document)) {
+        last_resort.get_or_init(|| output);
+    }
 
     let session_file = session_lookup::find_session_file(harness, home_location, &hook.event);
     let facts = session_file.as_ref().map(|file| SessionFacts::of(home_location, &file.record));
@@ -195,28 +188,6 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
 
     log_end(if streams.claim() { "printed nothing" } else { "printed" }, start);
     streams.exit();
-}
-
-/// Stops a guarded call, for a hook that cannot run at all. Other events pass, so that the person can still send a prompt.
-pub fn block_guarded_call(place: &Place) {
-    if !is_host_guarded(place) {
-        return;
-    }
-
-    let document = read_document(std::io::stdin().lock()).unwrap_or_default();
-    let mut events =
-        Harness::EVERY.iter().filter_map(|harness| harness.parse_event(&document).ok());
-    if events.any(|event| matches!(event.kind, HookEventKind::BeforeTool { .. })) {
-        block_if_guarded(Some(place));
-    }
-}
-
-/// Exits with the status that stops a call in every harness, if the event that could not be read may be a guarded call.
-fn block_if_guarded(place: Option<&Place>) {
-    if place.is_some_and(is_host_guarded) {
-        let _ = writeln!(std::io::stderr(), "{FAILED}");
-        std::process::exit(2);
-    }
 }
 
 fn log_end(outcome: &str, start: Instant) {
@@ -266,7 +237,7 @@ pub(crate) fn connect(place: &Place, deadline: Instant) -> Option<Blocking> {
 }
 
 impl HookHandler<'_> {
-    /// Enforces the guard, and passes the event to the handler of its kind.
+    /// Passes the event to the handler of its kind.
     fn handle_event(
         &self,
         find: impl FnOnce() -> Option<LoadedSessionFile>,
@@ -284,25 +255,17 @@ impl HookHandler<'_> {
             self.show_idle_lines(block, session_file.as_ref(), print);
             return;
         }
-        if self.is_before_tool()
-            && let Some(output) = self.decide_before_tool(session_file.as_ref())
-        {
-            tracing::debug!(event = "hook.guarded");
-            if self.refusal_in(&output).is_some() {
-                self.record_denial();
+        if self.is_before_tool() {
+            let refusal = self.refuse_under_old_guard(session_file.as_ref());
+            if let Some(output) = refusal.or_else(|| self.refuse_why_call(session_file.as_ref())) {
+                print(&output);
+                return;
             }
-            print(&output);
-            return;
         }
-        if self.end_turn_if_exposed(find, print, rng) {
-            return;
-        }
+        self.end_old_guard(session_file.as_ref());
+        self.record_origin();
 
         match &self.event.kind {
-            // Qwen Code's batch serves only the guard, and a subagent gets no mail.
-            HookEventKind::Batch { .. }
-                if self.event.is_subagents || (!self.event.takes_text && self.event.takes_json) => {
-            }
             HookEventKind::FolderChanged => {}
             HookEventKind::FormAnswer(answer) => {
                 find().inspect(|session_file| self.confirm_form(session_file, answer));
@@ -317,13 +280,6 @@ impl HookHandler<'_> {
             _ => {
                 let find =
                     || find().inspect(|session_file| _ = self.remove_failed_ticket(session_file));
-                self.guard_outdated_servers_text(|| session_file.clone());
-                // A folder that cannot be read or written has already denied the turn's calls.
-                self.update_guard_without_prompt(|| session_file.clone())
-                    .ok_or_log("update the guard");
-                // The turn's other events record it again after a failure.
-                self.record_guarded_ids(&self.event.conversation)
-                    .ok_or_log("record a guarded turn");
                 if self.event.is_subagents {
                     _ = find().and_then(|session_file| self.report_activity_only(&session_file))
                 } else {
@@ -331,26 +287,6 @@ impl HookHandler<'_> {
                 }
             }
         }
-    }
-
-    /// Returns the output that decides a call. The person is not asked about `messaging_why` in a guarded turn.
-    fn decide_before_tool(&self, session_file: Option<&LoadedSessionFile>) -> Option<Value> {
-        let guards_output = self.enforce_guard(session_file);
-        self.refuse_why_call(session_file).or(guards_output)
-    }
-
-    /// Returns what keeps a guarded turn from going on unchecked, or a line's prompt from reaching the model.
-    fn output_after_failure(&self) -> Option<Value> {
-        if let Some(block) = self.line_prompt_blocker() {
-            return Some(block(window_line::FALLBACK));
-        }
-
-        let output = match self.event.kind {
-            HookEventKind::Batch { .. } => exposure::end_turn_output,
-            _ if self.is_before_tool() => self.harness.row().hooks.deny,
-            _ => return None,
-        };
-        self.is_guarded().then(|| output(FAILED))
     }
 
     /// Returns the command line of the background waiter that this hook spawns, if the agent has a
@@ -377,6 +313,10 @@ impl HookHandler<'_> {
     /// method.
     fn waiter_command(&self, way: WakeMethod) -> Option<&[String]> {
         if self.harness.row().wake == Some(way) { self.options.waiter.as_deref() } else { None }
+    }
+
+    const fn is_before_tool(&self) -> bool {
+        matches!(self.event.kind, HookEventKind::BeforeTool { .. } | HookEventKind::SubagentStart)
     }
 
     const fn ends_turn(&self) -> bool {

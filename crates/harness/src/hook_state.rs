@@ -102,8 +102,6 @@ pub struct PendingReminder {
 pub struct BlockedStopCounts {
     /// For a parent's messages.
     pub steers: u32,
-    /// For news that waited for a guarded turn, or for the person's.
-    pub deferred: u32,
     /// For mail and results of workers.
     pub workers: u32,
 }
@@ -145,10 +143,7 @@ impl HookState {
     }
 
     fn record_schedules(&mut self, event: &HookEvent) {
-        let calls = event
-            .call
-            .iter()
-            .chain(event.batch.iter().filter_map(|finished| finished.call.as_ref()));
+        let calls = event.call.iter().chain(&event.batch);
         let created = calls
             .filter(|call| SCHEDULING_TOOLS.contains(&call.tool.as_str()))
             .filter_map(|call| call.input["prompt"].as_str());

@@ -2,6 +2,7 @@
 //! Spec: §11 "After-tool delivery"
 
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 

@@ -4,8 +4,6 @@
 //! Each harness defines its own formats, and they change. Input that is not understood yields no
 //! event, and the hook then prints nothing.
 
-pub(crate) mod batch;
-
 use std::io;
 use std::path::PathBuf;
 
@@ -18,10 +16,6 @@ pub use crate::table::Harness;
 use crate::table::HookEventTag;
 use crate::tool_input::ToolCall;
 use crate::{approval, form, note};
-pub use batch::FinishedCall;
-
-/// The id of any background command whose end starts a turn without a hook.
-pub(crate) const UNANNOUNCED_COMMAND: &str = "unannounced command";
 
 impl Harness {
     /// Builds the output that adds text for the model.
@@ -71,7 +65,7 @@ impl Harness {
             return Err(unused_event_error());
         }
         let call = has_call.then(|| raw.parse_tool_call(input)).flatten();
-        let batch = if is_batch { batch::parse(input) } else { Vec::new() };
+        let batch = if is_batch { parse_batch(input) } else { Vec::new() };
         let kind = raw
             .event_kind(known_event.kind, call.as_ref(), &batch, input)
             .ok_or_else(unused_event_error)?;
@@ -82,9 +76,7 @@ impl Harness {
             starts_empty: known_event.kind == HookEventTag::Start
                 && matches!(raw.source.as_deref(), Some("startup" | "clear" | "new")),
             is_subagents,
-            subagent: raw.agent_id.as_ref().and_then(Value::as_str).map(str::to_owned),
             turn: raw.prompt_id.or(raw.turn_id),
-            call_id: raw.tool_call_id.or(raw.tool_use_id),
             cwd: raw.cwd,
             is_scheduled: matches!(raw.source.as_deref(), Some("loop_wakeup" | "schedule_wakeup")),
             scheduled_prompts: raw
@@ -147,6 +139,26 @@ fn turn_error_text(input: &[u8]) -> Option<String> {
     texts.into_iter().flatten().find(|text| !text.trim().is_empty())
 }
 
+/// Reads the calls of a batch. An unreadable batch has none.
+fn parse_batch(input: &[u8]) -> Vec<ToolCall> {
+    #[derive(Default, Deserialize)]
+    struct BatchHookInput {
+        tool_calls: Vec<BatchCall>,
+    }
+    #[derive(Deserialize)]
+    struct BatchCall {
+        tool_name: String,
+        #[serde(default)]
+        tool_input: Value,
+    }
+
+    let BatchHookInput { tool_calls } = serde_json::from_slice(input).unwrap_or_default();
+    let to_call = |call: BatchCall| {
+        Some(ToolCall { tool: Str::cut(&call.tool_name)?, input: call.tool_input })
+    };
+    tool_calls.into_iter().filter_map(to_call).collect()
+}
+
 /// Lists the ids of the background commands that run at the end of a turn.
 fn background_command_ids(input: &[u8]) -> Vec<String> {
     #[derive(Default, Deserialize)]
@@ -177,9 +189,6 @@ struct RawHookInput {
     hook_event_name: String,
     prompt_id: Option<String>,
     turn_id: Option<String>,
-    tool_use_id: Option<String>,
-    /// The id that Qwen Code's batch repeats.
-    tool_call_id: Option<String>,
     cwd: Option<PathBuf>,
     transcript_path: Option<PathBuf>,
     source: Option<String>,
@@ -214,7 +223,7 @@ impl RawHookInput {
         &self,
         kind: HookEventTag,
         call: Option<&ToolCall>,
-        batch: &[FinishedCall],
+        batch: &[ToolCall],
         input: &[u8],
     ) -> Option<HookEventKind> {
         Some(match kind {
@@ -225,12 +234,9 @@ impl RawHookInput {
             HookEventTag::Tool => HookEventKind::Tool {
                 ours: self.tool_name.as_deref().is_some_and(is_messaging_tool),
             },
-            HookEventTag::Batch => {
-                let mut calls = batch.iter().map(|finished| finished.call.as_ref());
-                HookEventKind::Batch {
-                    ours: calls.all(|call| call.is_some_and(|call| is_messaging_tool(&call.tool))),
-                }
-            }
+            HookEventTag::Batch => HookEventKind::Batch {
+                ours: !batch.is_empty() && batch.iter().all(|call| is_messaging_tool(&call.tool)),
+            },
             HookEventTag::BeforeModel => HookEventKind::BeforeModel,
             HookEventTag::BeforeTool => {
                 let call = call.filter(|call| is_messaging_tool(&call.tool));
@@ -249,7 +255,7 @@ impl RawHookInput {
             HookEventTag::FormAnswer => HookEventKind::FormAnswer(form::PageAnswer::decode(
                 &serde_json::from_slice(input).ok()?,
             )?),
-            HookEventTag::FormTrigger => return None,
+            HookEventTag::FormTrigger | HookEventTag::Retired => return None,
         })
     }
 }
@@ -283,28 +289,22 @@ pub struct HookEvent {
     pub answer: Option<String>,
     /// The error that ended the turn.
     pub failure: Option<String>,
-    /// The harness's ids of the background commands that still run at the end of a turn, or of a call.
+    /// The harness's ids of the background commands that still run at the end of a turn.
     pub background: Vec<String>,
     /// The hash of the summary that a compaction left in the model's request.
     pub summary: Option<String>,
     /// The tool call that the event is about.
     pub call: Option<ToolCall>,
-    /// The harness's id of that call.
-    pub call_id: Option<String>,
     /// The calls of a batch.
-    pub batch: Vec<FinishedCall>,
+    pub batch: Vec<ToolCall>,
     /// Whether a conversation starts without the text of an earlier one.
     pub starts_empty: bool,
     /// Whether the event that ends the call will report the same tool and input.
     pub names_call: bool,
     /// Whether a subagent makes the call.
     pub is_subagents: bool,
-    /// The harness's id of that subagent.
-    pub subagent: Option<String>,
     /// Whether the call failed.
     pub has_failed: bool,
-    /// Whether the harness says that nobody submitted the prompt.
-    pub is_unsubmitted: bool,
     /// Whether the harness says that a timer submitted the prompt.
     pub is_scheduled: bool,
     /// The prompts that timers will submit.
@@ -332,14 +332,11 @@ impl HookEvent {
             background: Vec::new(),
             summary: None,
             call: None,
-            call_id: None,
             batch: Vec::new(),
             starts_empty: false,
             names_call: true,
             is_subagents: false,
-            subagent: None,
             has_failed: false,
-            is_unsubmitted: false,
             is_scheduled: false,
             scheduled_prompts: Vec::new(),
         }

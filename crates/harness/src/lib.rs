@@ -14,7 +14,7 @@
 //!    the agent's shell, and [`hook_state`] what is kept between hooks. [`note`] writes the text for the model, and [`form`] that
 //!    for the person. [`caller`] tells who runs a command, and [`approval`] which tool calls need the person.
 //! 2. [`setup`] edits the harnesses' settings. [`collision`] finds other agents' uncommitted work that a call would overwrite.
-//! 3. The [`guard`] limits a turn that serves an untrusted sender.
+//! 3. [`session_facts`] records what each window has really done, and [`shell_probe`] whether its hooks' shell prints text.
 //! 4. The processes beside an agent: [`hook`] handles one event, [`wake`] starts a turn in an idle agent, and [`watch`] notices
 //!    what no hook reports.
 #![forbid(unsafe_code)]
@@ -25,7 +25,6 @@ pub mod caller;
 pub mod collision;
 pub mod folder;
 pub mod form;
-pub mod guard;
 pub mod hook;
 pub mod hook_state;
 pub mod input;

@@ -12,16 +12,15 @@ mod window;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::random::Random;
-use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::{InboxItem, TaskListItem};
 
 pub use introduction::introduction;
 pub(crate) use introduction::{explain_person_key, start_waiter};
 use long::{FullMessagesById, LongNewsEntry};
+pub(crate) use prompts::is_program_prompt;
 pub use prompts::{NUDGE, is_own_work};
 pub(crate) use prompts::{WINDOW_PROMPT, is_window_prompt};
-pub(crate) use prompts::{is_bare_wake, is_program_prompt, is_pushed_note};
 use row::{HookNoteRow, approved_line, build_row};
 
 /// The size limits of one note.
@@ -62,13 +61,6 @@ pub struct HookNote {
     pub ids: Vec<Ulid>,
     /// One line for each entry, for the person who watches the agent.
     pub lines: Vec<String>,
-}
-
-impl HookNote {
-    pub(crate) fn append_line(mut self, line: Option<String>) -> Self {
-        self.text.extend(line.map(|line| format!("\n{line}")));
-        self
-    }
 }
 
 /// The first line of every note.
@@ -112,14 +104,7 @@ pub fn of_news(
     budget: HookNoteLimits,
     rng: &mut (impl Random + ?Sized),
 ) -> Option<HookNote> {
-    let style = HookNoteStyle {
-        pointers,
-        budget,
-        alone: budget.bytes,
-        explains: true,
-        key: None,
-        guarded: &[],
-    };
+    let style = HookNoteStyle { pointers, budget, alone: budget.bytes, explains: true, key: None };
     with_bodies(entries, &FullMessagesById::new(), waits, style, rng)
 }
 
@@ -138,18 +123,6 @@ pub(crate) struct HookNoteStyle<'a> {
     /// The per-conversation key that marks the person's own words. A message body can imitate an
     /// escaped tag, but cannot know this key.
     pub(crate) key: Option<&'a str>,
-    /// The guarded entries, with their senders' names.
-    pub(crate) guarded: &'a [GuardedMail],
-}
-
-/// Replaces the sender's id with their verified address, in a line of ours about the entry `id`.
-fn name_sender(line: String, id: Ulid, guarded: &[GuardedMail]) -> String {
-    match guarded.iter().find(|mail| mail.id == id) {
-        Some(GuardedMail { sender, sender_email: Some(email), .. }) => {
-            line.replacen(sender.person.as_str(), email.as_str(), 1)
-        }
-        _ => line,
-    }
 }
 
 /// Returns the text that explains whose words are instructions, requests or data.
@@ -177,7 +150,7 @@ pub(crate) fn with_bodies(
     style: HookNoteStyle<'_>,
     rng: &mut (impl Random + ?Sized),
 ) -> Option<HookNote> {
-    let HookNoteStyle { pointers, budget, alone, explains, key, guarded } = style;
+    let HookNoteStyle { pointers, budget, alone, explains, key } = style;
     let mut note = HookNote { text: HEAD.to_owned(), ..HookNote::default() };
     if explains {
         note.text.push_str(&trust_explanation(key));
@@ -203,7 +176,6 @@ pub(crate) fn with_bodies(
         }
 
         let HookNoteRow { class, pointer, full, is_whole } = row;
-        let pointer = name_sender(pointer, entry.id(), guarded);
         let fits = |line: &String| note.text.len() + 1 + line.len() <= byte_budget;
         let is_hidden = pointers && class == Some(ConsentClass::Guarded);
         let full_text = if is_hidden { None } else { full.filter(fits) };
@@ -213,7 +185,7 @@ pub(crate) fn with_bodies(
         note.text.push('\n');
         note.text.push_str(&line);
         note.ids.push(entry.id());
-        note.lines.push(name_sender(window::summary_line(entry), entry.id(), guarded));
+        note.lines.push(window::summary_line(entry));
         match entry {
             NewsEntry::Item { item, .. } => {
                 note.items.push(item.id);

@@ -1,30 +1,31 @@
 //! Records what each session has really done, because its settings only say what it should do.
-//! Spec: §11 "Guarded turns"
+//! Spec: §11 "Requests in the window"
 //!
-//! Each fact is a mark among the guard's files, so hooks and the server need no lock.
+//! Each fact is an empty file, so hooks and the server need no lock.
+
+use std::cell::LazyCell;
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
 
 use messaging_client::Place;
 use messaging_core::ids::SessionName;
 use messaging_ipc::scalars::SessionKey;
+use messaging_runtime::files;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 
-use crate::guard::state::GuardFiles;
-use crate::session_file::{self, SessionFileRecord};
-use crate::table::Harness;
+use crate::folder;
+use crate::hook_state::read_unlocked;
+use crate::session_file::{self, SessionFileRecord, short_hash};
+
+/// How long a file stays after its last change.
+const KEPT: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// Something that a session's hooks or its server have seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionFact {
     /// One of our hooks has run.
     HookRan,
-    /// The hook before a tool has run.
-    CallChecked,
-    /// It has run since the last turn ended. A harness can switch its hooks off at any time.
-    CallCheckedInTurn,
-    /// The latest tool ran without that hook.
-    CallUnchecked,
-    /// A call ran although the guard had denied it.
-    DenialIgnored,
     /// The hooks' shell prints text before their output, so the harness reads no JSON from them.
     ShellPrints,
     /// That text starts like JSON, so the harness drops a hook's plain text too.
@@ -43,30 +44,10 @@ pub enum SessionFact {
     FitsForm,
 }
 
-/// The facts that end with a window. The others describe a server, which may outlive it.
-const HOOK_FACTS: [SessionFact; 5] = [
-    SessionFact::HookRan,
-    SessionFact::CallChecked,
-    SessionFact::CallCheckedInTurn,
-    SessionFact::CallUnchecked,
-    SessionFact::DenialIgnored,
-];
-
-/// What happens if a session is given a guarded request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum GuardStatus {
-    /// Its hooks run. If they stop checking calls, it is refused the text.
-    Runs,
-    /// It is closed, or no hook has run in it. It may get the text without a guard.
-    Unknown,
-    /// Its hooks do not stop calls, so it is refused the text.
-    Broken,
-}
-
 /// The facts of one session.
 #[derive(Clone, Debug)]
 pub struct SessionFacts {
-    files: Option<GuardFiles>,
+    files: Option<FactFiles>,
     key: SessionKey,
     /// The key of its server's first session.
     server_key: SessionKey,
@@ -87,33 +68,34 @@ impl SessionFacts {
     pub fn of_key(place: &Place, key: &SessionKey) -> Self {
         // A window that outlives `uninstall --purge` must not start a new folder of facts.
         let is_purged = place.home_folder().is_some_and(messaging_runtime::files::is_gone);
-        let files = if is_purged { None } else { GuardFiles::of(place) };
+        let files = if is_purged { None } else { FactFiles::of(place) };
         Self { files, key: key.clone(), server_key: key.clone() }
     }
 
     /// Finds the running session that got this name last.
     #[must_use]
     pub fn of_agent(place: &Place, agent: &SessionName) -> Option<Self> {
-        let files = GuardFiles::of(place)?;
         let sessions =
             session_file::all(place).into_iter().map(|file| Self::of(place, &file.record));
         sessions
             .filter(|facts| facts.name().as_ref() == Some(agent))
-            .max_by_key(|facts| files.named_at(&facts.key))
+            .max_by_key(|facts| facts.name_path()?.metadata().ok()?.modified().ok())
     }
 
     /// Returns the name that the daemon last gave the session.
     #[must_use]
     pub fn name(&self) -> Option<SessionName> {
-        self.files.as_ref()?.read_name(&self.key).ok()?
+        serde_json::from_str(&folder::read(&self.name_path()?)?).ok()
     }
 
-    /// Records that name. After a failure, nothing is promised for the session.
+    /// Records that name.
     pub fn set_name(&self, name: &SessionName) {
-        if let Some(files) = &self.files
+        if let Some(path) = self.name_path()
             && self.name().as_ref() != Some(name)
         {
-            files.record_name(&self.key, name).ok_or_log("record the agent's name");
+            files::create_private_folders(files::folder_of(&path))
+                .and_then(|()| files::replace(&path, &serde_json::to_vec(name)?))
+                .ok_or_log("record the agent's name");
         }
     }
 
@@ -129,36 +111,11 @@ impl SessionFacts {
     pub fn set(&self, fact: SessionFact, holds: bool) {
         let Some(files) = &self.files else { return };
         let mark = format!("{fact:?}");
-        if !holds {
-            files.take_mark(self.owner(fact), &mark);
-        } else if !self.has(fact) {
-            files.set_mark(self.owner(fact), &mark).ok_or_log("write a mark");
-        }
-    }
-
-    /// Records that the model has called one of our tools.
-    pub fn record_server_call(&self, harness: Harness) {
-        if harness.row().hooks.checks_every_call && !self.has(SessionFact::CallCheckedInTurn) {
-            self.set(SessionFact::CallUnchecked, true);
-        }
-    }
-
-    /// Forgets what the hooks of a closed window did.
-    pub(crate) fn clear_hook_facts(&self) {
-        for fact in HOOK_FACTS {
-            self.set(fact, false);
-        }
-    }
-
-    /// Says what happens to a guarded request.
-    #[must_use]
-    pub fn guard_status(&self) -> GuardStatus {
-        if !self.has(SessionFact::HookRan) {
-            GuardStatus::Unknown
-        } else if self.has(SessionFact::CallUnchecked) || self.has(SessionFact::DenialIgnored) {
-            GuardStatus::Broken
-        } else {
-            GuardStatus::Runs
+        if holds {
+            files.set_mark(self.owner(fact), &mark);
+        } else if let Some(path) = files.mark_path(self.owner(fact), &mark) {
+            // It is usually missing.
+            let _ = fs::remove_file(path);
         }
     }
 
@@ -171,7 +128,7 @@ impl SessionFacts {
                 "its hooks run through another program, such as CLAUDE_CODE_SHELL_PREFIX, so a yes could not be verified",
             ),
             (!self.has(SessionFact::InTerminal), "it runs in an editor or through another program"),
-            (self.guard_status() != GuardStatus::Runs, "the guard is not known to run"),
+            (!self.has(SessionFact::HookRan), "none of our hooks has run in it"),
             (self.has(SessionFact::ShellPrints), "the hooks' shell prints text"),
             (
                 !self.has(SessionFact::McpHasForms),
@@ -182,7 +139,71 @@ impl SessionFacts {
         obstacles.into_iter().find_map(|(applies, words)| applies.then_some(words))
     }
 
+    /// Only `HookRan` ends with a window. The other facts describe a server, which may outlive it.
     fn owner(&self, fact: SessionFact) -> &str {
-        if HOOK_FACTS.contains(&fact) { self.key.as_str() } else { self.server_key.as_str() }
+        if fact == SessionFact::HookRan { self.key.as_str() } else { self.server_key.as_str() }
     }
+
+    fn name_path(&self) -> Option<PathBuf> {
+        self.files.as_ref()?.path(self.key.as_str(), "name.session")
+    }
+}
+
+/// The folder with the facts about sessions and conversations.
+#[derive(Clone, Debug)]
+pub(crate) struct FactFiles(PathBuf);
+
+impl FactFiles {
+    pub(crate) fn of(place: &Place) -> Option<Self> {
+        // Released versions gave the folder this name, and their facts still hold.
+        Some(Self(folder::state_dir(place)?.join("guards")))
+    }
+
+    pub(crate) fn has_mark(&self, owner: &str, name: &str) -> bool {
+        self.mark_path(owner, name).is_some_and(|path| path.exists())
+    }
+
+    pub(crate) fn set_mark(&self, owner: &str, name: &str) {
+        if let Some(path) = self.mark_path(owner, name).filter(|path| !path.exists()) {
+            files::create_private_folders(&self.0)
+                .and_then(|()| {
+                    files::open_unfollowed(files::private().write(true).create(true), &path)
+                })
+                .ok_or_log("write a mark");
+        }
+    }
+
+    pub(crate) fn path(&self, owner: &str, extension: &str) -> Option<PathBuf> {
+        Some(self.0.join(short_hash(owner.to_owned())?).with_extension(extension))
+    }
+
+    fn mark_path(&self, owner: &str, name: &str) -> Option<PathBuf> {
+        self.path(owner, &format!("{}.mark", short_hash(name.to_owned())?))
+    }
+}
+
+/// Deletes the old facts of the sessions and conversations that no longer run.
+pub fn remove_old(place: &Place) {
+    let Some(FactFiles(folder)) = FactFiles::of(place) else { return };
+    let running_owners = LazyCell::new(|| running_owner_hashes(place));
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let name = entry.file_name().into_string().unwrap_or_default();
+        let modified_at = entry.metadata().and_then(|found| found.modified());
+        let is_old = modified_at.is_ok_and(|at| at.elapsed().is_ok_and(|age| age > KEPT));
+        let may_expire = [".mark", ".session"].iter().any(|end| name.ends_with(end));
+
+        if is_old && may_expire && !running_owners.iter().any(|owner| name.starts_with(owner)) {
+            // The next server tries again.
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
+fn running_owner_hashes(place: &Place) -> Vec<String> {
+    let mut owners = Vec::new();
+    for file in session_file::all(place) {
+        owners.push(file.record.key.as_str().to_owned());
+        owners.extend(read_unlocked(&file.shown).conversation);
+    }
+    owners.into_iter().filter_map(short_hash).collect()
 }

@@ -34,7 +34,6 @@ use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::guard::outdated_server;
 use crate::hook_state::read_unlocked;
 use crate::workspace::AgentWorkspace;
 use crate::{caller, folder};
@@ -184,8 +183,6 @@ impl SessionFile {
 
         let new_key = options.key.clone();
         let session_file = Self::create_in(&folder::state_dir(place)?, place, &ancestry, options)?;
-        // After a failure the hooks treat this server as outdated.
-        let _ = outdated_server::record_version(place, ancestry.me);
         // Bind the session file now, because a hook cannot choose between two that have had no prompt.
         let hook_state_path = session_file.to_loaded().shown;
         if let Some(id) = conversation_variable.and_then(|name| std::env::var(name).ok())

@@ -43,9 +43,7 @@ impl HookShell {
     ///
     /// A program without a folder is a project's, whose files other systems read too. Its line works
     /// in both `sh` and PowerShell, as does one for Git Bash, which may not be installed.
-    ///
-    /// With `must_succeed`, `sh` turns any other failure into status 2, which stops a call in every harness.
-    pub(crate) fn line_if_installed(self, words: &[String], must_succeed: bool) -> String {
+    pub(crate) fn line_if_installed(self, words: &[String]) -> String {
         let program = words.get(..1).unwrap_or_default();
         let is_on_path = !program.concat().contains(['/', '\\']);
         let posix_shell = if self == Self::Posix { self } else { Self::GitBash };
@@ -54,14 +52,7 @@ impl HookShell {
         } else {
             format!("[ -x {} ]", posix_shell.command_line(program))
         };
-        let mut posix_line =
-            format!("{existence_check}{SH_GUARD}{}", posix_shell.command_line(words));
-        if must_succeed {
-            // The subshell keeps the words by which released versions recognise our hooks.
-            posix_line = format!(
-                "( {posix_line} ) || {{ {KEEPS_REFUSAL} || echo '{HOOK_FAILED}' >&2; exit 2; }}"
-            );
-        }
+        let posix_line = format!("{existence_check}{SH_GUARD}{}", posix_shell.command_line(words));
         let powershell = format!("{POWERSHELL_GUARD}{}", Self::PowerShell.command_line(words));
 
         let fits_comment = !posix_line.contains("#>") && !posix_line.contains('\n');
@@ -93,11 +84,6 @@ impl HookShell {
 
 /// What follows the test for the program in `sh`. `exec` keeps the harness as the hook's parent.
 const SH_GUARD: &str = " || exit 0; exec ";
-/// What the model and the person read when the hook was killed or could not start.
-pub(crate) const HOOK_FAILED: &str =
-    "The messaging hook failed. If it fails again, ask your person to run messaging doctor.";
-/// Tells the hook's own refusal from a failure.
-pub(crate) const KEEPS_REFUSAL: &str = "[ $? = 2 ]";
 
 /// Ends PowerShell silently when it cannot find the program.
 const POWERSHELL_GUARD: &str = "trap { exit 0 }; ";
@@ -133,7 +119,7 @@ mod tests {
                 );
                 assert_eq!(HookShell::parse_program(start), path.replace('\\', "/"));
 
-                let guarded = shell.line_if_installed(&[path.to_owned(), "hook".to_owned()], true);
+                let guarded = shell.line_if_installed(&[path.to_owned(), "hook".to_owned()]);
                 let (guarded_start, _) = guarded.split_once(" hook").unwrap();
                 assert_eq!(
                     HookShell::parse_program(guarded_start),

@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients"
 //!
 //! A hook cannot see what its shell has printed before it. So the server runs an empty command in that shell.
+//! The harness ignores the JSON after such text, which would lose the mail in it, or our question about a file.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};

@@ -116,9 +116,9 @@ impl Harness {
         !self.row().hooks.events.is_empty()
     }
 
-    /// Whether its hook can stop a tool, and so enforces guarded turns.
+    /// Whether it runs our hook before a tool.
     #[must_use]
-    pub fn enforces_guard(self) -> bool {
+    pub fn has_hook_before_tool(self) -> bool {
         self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::BeforeTool)
     }
 
@@ -147,11 +147,6 @@ impl Harness {
             WakeMethod::Plugin | WakeMethod::Extension { .. } => Some(LineTiming::Always),
             _ => self.row().hooks.block_prompt.map(|_| LineTiming::Idle),
         }
-    }
-
-    /// Whether it may answer a call before the hook sees it, so that the guard must check each finished batch.
-    pub(crate) fn validates_calls_first(self) -> bool {
-        self.row().hooks.events.iter().any(|event| event.kind == HookEventTag::Batch)
     }
 
     /// Whether the harness can run both in a terminal and headless. Only such harnesses support
@@ -222,20 +217,16 @@ pub struct HarnessHookSpec {
     pub events: &'static [HookEventSpec],
     /// Whether the person must trust new hooks in the harness.
     pub needs_trust: bool,
-    /// Whether a hook can say, with `onFailure`, that its failure or timeout stops the call.
-    pub(crate) has_on_failure: bool,
     /// The name under which the window shows our hook, instead of its command.
     pub label: Option<&'static str>,
     /// Whether hooks run in Git Bash on Windows, and not in PowerShell.
     pub uses_git_bash: bool,
     /// Returns the command of a hook that does nothing, if text from its shell would make the harness ignore our JSON.
     pub(crate) empty_hook: fn(&Variables) -> Option<[String; 3]>,
-    /// Whether that shell is the person's own, so that a guard must not rely on JSON.
+    /// Whether that shell is the person's own, so that a refusal must not rely on JSON.
     pub(crate) uses_login_shell: bool,
     /// The variable that names a script of the person's, which runs before each hook and has the same effect.
     pub(crate) script_variable: Option<&'static str>,
-    /// Whether the hook before a tool precedes every call, so that a call without it shows a fault.
-    pub(crate) checks_every_call: bool,
     /// Corrects an event from the raw input, or drops it.
     pub(crate) refine: fn(HookEvent, &[u8]) -> Option<HookEvent>,
     /// Builds the output that adds text for the model.
@@ -261,16 +252,10 @@ pub struct HarnessHookSpec {
     pub(crate) edit_tools: &'static [&'static str],
     /// The tools that run a shell line.
     pub(crate) shell_tools: &'static [&'static str],
-    /// The member of such a tool's input that chooses its folder.
-    pub(crate) shell_folder: Option<&'static str>,
     /// A permission prompt precedes the hook before a tool, so collisions are checked at the prompt too.
     pub(crate) prompts_first: bool,
     /// Whether a headless run would wait forever for the answer to an `ask` prompt.
     pub(crate) ask_needs_window: bool,
-    /// Builds the output that spares the person a second prompt for a call which they have just allowed.
-    pub(crate) skip_prompt: Option<fn() -> Value>,
-    /// How to write a guarded turn's free git command so that the harness does not prompt for it either.
-    pub(crate) git_advice: Option<&'static str>,
     /// Returns a question for a call that the harness would run without the person, and must not.
     pub(crate) question_for: fn(&HookEvent) -> Option<&'static str>,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
@@ -315,9 +300,6 @@ pub struct HarnessHookSpec {
     /// Detects that Esc or an error ended the running turn, for harnesses that raise no event for it.
     pub(crate) silent_end:
         Option<fn(&LoadedSessionFile, &AgentTurnState) -> Option<UnreportedTurnEnd>>,
-    /// Whether a prompt is the reason with which a stop hook has continued the turn. It also gets
-    /// the harness's process, if a guard has begun in that.
-    pub(crate) continues_turn: fn(&HookEvent, Option<ProcessIdentity>) -> bool,
 }
 
 /// What a harness's process can do inside an application.
@@ -334,13 +316,11 @@ impl HarnessHookSpec {
     const NONE: Self = Self {
         events: &[],
         needs_trust: false,
-        has_on_failure: false,
         label: None,
         uses_git_bash: false,
         empty_hook: |_| None,
         uses_login_shell: false,
         script_variable: None,
-        checks_every_call: false,
         refine: |event, _| Some(event),
         context: |event, text| json!({"hookSpecificOutput": {"hookEventName": event.name, "additionalContext": text}}),
         shows_lines: true,
@@ -357,11 +337,8 @@ impl HarnessHookSpec {
         },
         edit_tools: &[],
         shell_tools: &[],
-        shell_folder: None,
         prompts_first: false,
         ask_needs_window: false,
-        skip_prompt: None,
-        git_advice: None,
         question_for: |_| None,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,
@@ -380,7 +357,6 @@ impl HarnessHookSpec {
         embedding: None,
         mcp_client: None,
         silent_end: None,
-        continues_turn: |event, _| event.is_unsubmitted,
     };
 }
 
@@ -410,11 +386,6 @@ pub struct HookEventSpec {
 impl HookEventSpec {
     const fn new(name: &'static str, kind: HookEventTag, timeout: u32) -> Self {
         Self { name, kind, matcher: None, timeout, waits: false }
-    }
-
-    /// Whether the guard depends on this hook, so that its failure must stop the agent.
-    pub(crate) const fn judges_calls(&self) -> bool {
-        matches!(self.kind, HookEventTag::BeforeTool | HookEventTag::Batch)
     }
 
     /// Whether only the form needs this hook, so that it is set up only with `--wake`.
@@ -454,6 +425,8 @@ pub enum HookEventTag {
     FormAnswer,
     /// The form's trigger file has changed. The harness calls our server, and not our hook.
     FormTrigger,
+    /// Only earlier versions had a hook here, which `setup` removes.
+    Retired,
 }
 
 /// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.
@@ -613,15 +586,12 @@ impl DefaultHarnessFlags {
     }
 }
 
-/// How long a harness waits for the hook that judges calls, in seconds. The hook ends itself far sooner, unless the system has
-/// stalled it. Most harnesses run the call after this time, so it is long enough for the person to notice.
-const JUDGE_SECONDS: u32 = 86_400;
+/// How long the hook before a tool may run, in seconds. It ends itself far sooner, unless the system has stalled it.
+const BEFORE_TOOL_SECONDS: u32 = 30;
 /// How long a stop hook may run, in seconds. It waits up to 600 seconds for the agent's workers.
 const STOP_SECONDS: u32 = 630;
 /// How long the hook of a permission prompt may run, in seconds.
 const PERMISSION_SECONDS: u32 = MOST_WAIT_SECONDS + 60;
-/// The matcher for every tool. It replaces the narrower one of earlier versions.
-const EVERY_TOOL: &str = ".*";
 
 #[cfg(test)]
 mod tests {

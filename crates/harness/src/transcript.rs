@@ -7,14 +7,12 @@ mod tail;
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
-use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_ipc::shapes::Observed;
 
-use crate::guard::worker_result::FrozenResultFile;
 use log::{WorkerLogWriter, WorkerOutputStream};
 use tail::StreamTailBuffer;
 
@@ -52,18 +50,6 @@ pub struct WorkerTranscript {
     pub conversation: Option<String>,
     /// Set for an ACP agent that cannot load a conversation.
     pub is_unresumable: bool,
-    /// The file by which the hooks announce a guarded turn, whose output is not the worker's.
-    pub frozen_result: Option<FrozenResultFile>,
-    /// Whether that file existed at the last look.
-    is_frozen: bool,
-    /// Whether standard output is plain text, which a model's answer must not replace.
-    is_plain: bool,
-    /// Where plain output goes meanwhile. A script's own lines cannot be told from the guarded turn's.
-    pub guarded_log_path: Option<PathBuf>,
-    /// That file, once there is such output.
-    guarded_log: Option<WorkerLogWriter>,
-    /// Whether a plain command's output went there.
-    pub has_withheld_output: bool,
     /// The description of each running tool call, by its id.
     calls: BTreeMap<String, String>,
 }
@@ -140,51 +126,6 @@ impl WorkerTranscript {
         self.observed.output_tokens = add(self.observed.output_tokens, output);
     }
 
-    /// Whether output now comes from a guarded turn. At its start, makes sure of the worker's own answer.
-    pub fn check_frozen(&mut self) -> bool {
-        let file = self.frozen_result.clone().filter(FrozenResultFile::exists);
-        let was_frozen = std::mem::replace(&mut self.is_frozen, file.is_some());
-        if !was_frozen && let Some(file) = file {
-            let answer = file.own_answer().unwrap_or_default();
-            let observed_answer = self.end_answer();
-            if !observed_answer.trim_end().ends_with(messaging_core::output::clean(&answer).trim())
-            {
-                if self.is_plain {
-                    self.append_to_message(&format!("{answer}\n"))
-                } else {
-                    self.record_message(&answer)
-                }
-            }
-            self.log_line("[messaging: a guarded turn follows, which is not part of the result]");
-        }
-        self.is_frozen
-    }
-
-    /// Takes only the usage from an event of a guarded turn.
-    fn add_usage(&mut self, line: &[u8], reader: HarnessEventParser) {
-        let mut scratch = Self { observed: self.observed.clone(), ..Self::default() };
-        let _ = reader(line, &mut scratch);
-        self.observed.input_tokens = scratch.observed.input_tokens;
-        self.observed.output_tokens = scratch.observed.output_tokens;
-        self.observed.cost_usd = scratch.observed.cost_usd;
-    }
-
-    /// Keeps plain output of a guarded turn for the person.
-    fn log_guarded_output(&mut self, stream: WorkerOutputStream, bytes: &[u8]) {
-        let open_guarded_log =
-            || self.guarded_log_path.as_deref().map(WorkerLogWriter::create_at).unwrap_or_default();
-        self.guarded_log.get_or_insert_with(open_guarded_log).push(stream, bytes);
-        self.has_withheld_output |= self.is_plain;
-    }
-
-    /// Writes the remaining buffered text of the logs.
-    pub fn flush_logs(&mut self) {
-        self.log.flush();
-        if let Some(log) = &mut self.guarded_log {
-            log.flush();
-        }
-    }
-
     fn push(&mut self, stream: WorkerOutputStream, bytes: &[u8]) {
         match stream {
             WorkerOutputStream::Output => self.output.push(bytes),
@@ -210,18 +151,10 @@ pub fn read_text(
     stream: WorkerOutputStream,
     transcript: &Mutex<WorkerTranscript>,
 ) {
-    lock(transcript).is_plain |= matches!(stream, WorkerOutputStream::Output);
     let mut chunk = vec![0; 65_536];
     loop {
         match pipe.read(&mut chunk) {
-            Ok(read @ 1..) => {
-                let mut transcript = lock(transcript);
-                if transcript.check_frozen() {
-                    transcript.log_guarded_output(stream, &chunk[..read])
-                } else {
-                    transcript.push(stream, &chunk[..read])
-                }
-            }
+            Ok(read @ 1..) => lock(transcript).push(stream, &chunk[..read]),
             Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
             _ => return,
         }
@@ -238,9 +171,7 @@ pub fn read_events(
     let mut pipe = BufReader::new(pipe);
     while let Some(line) = event_line::read(&mut pipe) {
         let mut transcript = lock(transcript);
-        if transcript.check_frozen() {
-            transcript.add_usage(&line, reader);
-        } else if line.starts_with(b"{") {
+        if line.starts_with(b"{") {
             // Formats change, so skip an unknown event and keep reading.
             let _ = reader(&line, &mut transcript);
         } else {

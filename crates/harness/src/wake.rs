@@ -120,9 +120,10 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         }
     }
     if let Some(event @ HookEvent { kind: HookEventKind::Start { .. }, .. }) = &event
-        && harness.validates_calls_first()
+        && way == WakeMethod::Rewake
     {
-        report_start(place, &event.conversation, &find_with_retry()?);
+        // The start hook usually runs before the server, and so could not tell the daemon.
+        direct::report_conversation(place, &event.conversation, &find_with_retry()?);
     }
     let reason = wait(place, Some(harness), find_with_retry)?;
     if way == WakeMethod::Rewake {
@@ -140,13 +141,6 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
         _ => writeln!(std::io::stdout(), "{NUDGE}"),
     }
     .ok()
-}
-
-/// Tells the daemon which conversation has started. The start hook usually runs before the server,
-/// and so could not.
-fn report_start(place: &Place, conversation: &str, session_file: &LoadedSessionFile) {
-    hook::exposure::inform_daemon(place, conversation, session_file);
-    direct::report_conversation(place, conversation, session_file);
 }
 
 /// Prints a prompt for an extension each time that its agent should wake. Standard error has
@@ -190,7 +184,7 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
     if let Some(id) = &conversation_id {
         let own_session_file = find_with_retry()?;
         if !is_forked {
-            report_start(place, id, &own_session_file);
+            direct::report_conversation(place, id, &own_session_file);
         } else if session_file::of_host(place, host).len() > 1
             && let Some(name) = direct::session_name(place, &own_session_file)
         {

@@ -41,10 +41,6 @@ pub const fn describe_refusal(refusal: WhyRefusal) -> (&'static str, &'static st
             "saved conversations are not shown in a conversation that has a colleague's request",
             "tell your person to type /clear and ask again, or to run `messaging why FILE:LINE` in a terminal. They can answer a colleague with `messaging answer`.",
         ),
-        WhyRefusal::GuardAdvises => (
-            "saved conversations are not shown while the guard only advises",
-            "tell your person to run `messaging why FILE:LINE` in a terminal.",
-        ),
         _ => (
             "messaging cannot tell whose turn this is, so it shows no saved conversations",
             "tell your person to run `messaging why FILE:LINE` in a terminal, and `messaging doctor` to check this window's hooks and the daemon.",

@@ -8,6 +8,7 @@ mod methods;
 mod oracle;
 mod people;
 mod properties;
+mod schedule;
 mod step;
 mod window;
 

@@ -112,7 +112,6 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         session: &ToolSession,
         id: Ulid,
     ) -> Result<SavedFilesOutput, ToolError> {
-        self.link().release(id).await?;
         let (parts, from) = self.fetch_item_parts(session, id).await?;
         let has_stored_file = parts.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
         let paths = match self.link().save(id, parts).await {

@@ -1,4 +1,4 @@
-//! Restrictions for a guarded turn, an agent's turn started by another person's message: the tools
+//! Restrictions for a turn of OpenCode's separate session, which another person's message has started: the tools
 //! see only that sender's items, and write only to that sender and to the agent's own person.
 //! Spec: §11 "Peer turns"
 //!
@@ -6,18 +6,18 @@
 //! to every tool and every way of naming an item. A method that is not listed here is refused.
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, PersonId, SessionName, Ulid};
+use messaging_core::ids::{Address, PersonId, Ulid};
 use messaging_core::{jcs, json};
 use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::latest::{self, GuardedSender};
+use messaging_ipc::latest;
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
 use messaging_ipc::params::task::{Get, ListTasks};
 use messaging_ipc::params::{Nothing, msg, task};
 use messaging_ipc::results::inbox::{InboxEntry, InboxPage, ItemRead};
 use messaging_ipc::results::task::{OneTask, TaskPage};
-use messaging_ipc::scalars::{Conversation, Count, SessionKey, Str};
-use messaging_ipc::shapes::{EntryCursor, InboxItem, TaskRole};
+use messaging_ipc::scalars::{Conversation, Count, SessionKey, Str, Target};
+use messaging_ipc::shapes::{Content, EntryCursor, InboxItem, Part, TaskRole};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -32,7 +32,7 @@ const PAGES: usize = 100;
 /// A link to the daemon that gives access only to one person's items.
 pub(crate) struct GuardedAgentLink<'a, L> {
     pub(crate) link: &'a L,
-    pub(crate) sender: &'a GuardedSender,
+    pub(crate) sender: &'a PersonId,
 }
 
 impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
@@ -68,18 +68,16 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
         match method {
             Method::ContactsList => {
                 let mut contacts = self.call_daemon::<call::ContactsList>(&Nothing {}).await?;
-                contacts
-                    .entries
-                    .retain(|entry| self.sender.includes(&entry.person, Some(&entry.agent)));
-                contacts.reach.retain(|reach| self.sender.includes(&reach.person, None));
+                contacts.entries.retain(|entry| entry.person == *self.sender);
+                contacts.reach.retain(|reach| reach.person == *self.sender);
                 contacts.conversations.clear();
                 return encode(&contacts);
             }
             Method::ContactsFind => {
                 let mut found_contacts =
                     self.call_daemon::<call::ContactsFind>(&decode(&params)?).await?;
-                found_contacts.persons.retain(|one| self.sender.includes(&one.person, None));
-                found_contacts.reach.retain(|reach| self.sender.includes(&reach.person, None));
+                found_contacts.persons.retain(|one| one.person == *self.sender);
+                found_contacts.reach.retain(|reach| reach.person == *self.sender);
                 found_contacts.more = false;
                 return encode(&found_contacts);
             }
@@ -89,18 +87,15 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
             Method::TaskList => return encode(&self.tasks(decode(&params)?).await?),
             Method::TaskGet => return encode(&self.get_sender_task(&decode(&params)?).await?),
             Method::MsgSend => {
-                let mut send_params: latest::Send = decode(&params)?;
-                let own_person = self.link.session().await?.person();
-                self.sender
-                    .mark_send(own_person.as_ref(), &mut send_params)
-                    .map_err(guarded_error_with)?;
-                self.check_references(send_params.clone().into()).await?;
-                return self.link.call(method, encode(&send_params)?).await;
+                let send_params = msg::Send::from(decode::<latest::Send>(&params)?);
+                self.check_recipient(&send_params).await?;
+                check_parts(&send_params.parts)?;
+                self.check_references(send_params).await?;
             }
             Method::TaskUpdate => {
                 let task::Update { key, task_id, artifact, .. } = decode(&params)?;
                 if let Some(artifact) = artifact {
-                    GuardedSender::check_parts(&artifact.parts).map_err(guarded_error_with)?;
+                    check_parts(&artifact.parts)?;
                 }
                 self.get_sender_task(&Get { key, task_id, role: Some(TaskRole::Executor) }).await?;
             }
@@ -111,9 +106,7 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
             }
             Method::ConvRead => {
                 match decode::<messaging_ipc::latest::Read>(&params)?.conversation {
-                    Conversation::Agent { person, agent, .. } => {
-                        self.check_sender(&person, Some(&agent))?
-                    }
+                    Conversation::Agent { person, .. } => self.check_sender(&person)?,
                     Conversation::Room(_) => return Err(guarded_turn_error()),
                 }
             }
@@ -131,12 +124,27 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
         decode(&self.link.call(C::METHOD, encode(params)?).await?)
     }
 
-    fn check_sender(
-        &self,
-        person: &PersonId,
-        agent: Option<&SessionName>,
-    ) -> Result<(), LinkError> {
-        if self.sender.includes(person, agent) { Ok(()) } else { Err(guarded_turn_error()) }
+    fn check_sender(&self, person: &PersonId) -> Result<(), LinkError> {
+        if person == self.sender { Ok(()) } else { Err(guarded_turn_error()) }
+    }
+
+    async fn check_recipient(&self, send: &msg::Send) -> Result<(), LinkError> {
+        let own_person = self.link.session().await?.person();
+        let is_own = |person| Some(person) == own_person.as_ref();
+        let is_allowed = match &send.to {
+            Target::Person(person) => is_own(person) && send.request.is_none(),
+            Target::Agent(to) => {
+                to.person == *self.sender || (is_own(&to.person) && to.session.as_str() == "cli")
+            }
+            Target::Channel(_) => false,
+        };
+        if is_allowed {
+            Ok(())
+        } else {
+            Err(guarded_error_with(
+                "this turn is guarded: it can write only to the agents of the person who started it, and to me/cli",
+            ))
+        }
     }
 
     async fn check_references(&self, send: msg::Send) -> Result<(), LinkError> {
@@ -159,7 +167,7 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
 
     async fn get_sender_item(&self, params: &GetItem) -> Result<InboxEntry, LinkError> {
         let entry = self.call_daemon::<call::InboxGet>(params).await?;
-        self.check_sender(&entry.item.from.person, entry.item.from.agent.as_ref()).map(|()| entry)
+        self.check_sender(&entry.item.from.person).map(|()| entry)
     }
 
     async fn read(&self, params: &ReadItem) -> Result<ItemRead, LinkError> {
@@ -167,17 +175,17 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
         self.check_received(&params.key, params.id).await?;
         let item_read = self.call_daemon::<call::ItemRead>(params).await?;
         let involves_sender = match &item_read {
-            ItemRead::Received { item, .. } => self.sender.is(&item.from),
-            ItemRead::Sent { to, .. } => Address::parse(to)
-                .is_ok_and(|to| self.sender.includes(&to.person, Some(&to.session))),
+            ItemRead::Received { item, .. } => item.from.person == *self.sender,
+            ItemRead::Sent { to, .. } => {
+                Address::parse(to).is_ok_and(|to| to.person == *self.sender)
+            }
         };
         if involves_sender { Ok(item_read) } else { Err(guarded_turn_error()) }
     }
 
     async fn get_sender_task(&self, params: &Get) -> Result<OneTask, LinkError> {
         let task_result = self.call_daemon::<call::TaskGet>(params).await?;
-        self.check_sender(&task_result.task.peer.person, task_result.task.peer.agent.as_ref())
-            .map(|()| task_result)
+        self.check_sender(&task_result.task.peer.person).map(|()| task_result)
     }
 
     async fn inbox(&self, args: ListItems) -> Result<InboxPage, LinkError> {
@@ -201,7 +209,7 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
         for _ in 0..PAGES {
             let page = self.call_daemon::<call::InboxList>(&params).await?;
             params.before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });
-            items.extend(page.items.into_iter().filter(|item| self.sender.is(&item.from)));
+            items.extend(page.items.into_iter().filter(|item| item.from.person == *self.sender));
             if !page.more || items.len() > enough {
                 break;
             }
@@ -220,7 +228,8 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
         let mut sender_tasks = Vec::new();
         for _ in 0..PAGES {
             let page = self.call_daemon::<call::TaskList>(&params).await?;
-            sender_tasks.extend(page.tasks.into_iter().filter(|task| self.sender.is(&task.peer)));
+            sender_tasks
+                .extend(page.tasks.into_iter().filter(|task| task.peer.person == *self.sender));
             params.cursor = page.next_cursor.and_then(|cursor| Str::new(cursor).ok());
             if params.cursor.is_none() {
                 break;
@@ -232,6 +241,14 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
             next_cursor: (end < sender_tasks.len()).then(|| end.to_string()),
             tasks: sender_tasks.into_iter().skip(start).take(limit).collect(),
         })
+    }
+}
+
+fn check_parts(parts: &[Part]) -> Result<(), LinkError> {
+    if parts.iter().all(|part| matches!(part.content(), Some(Content::Text(_)))) {
+        Ok(())
+    } else {
+        Err(guarded_error_with("this turn is guarded: it can send text, but no files or data"))
     }
 }
 

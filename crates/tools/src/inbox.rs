@@ -8,7 +8,6 @@ use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{b64, json as wire};
 use messaging_ipc::current::call::{InboxAck, InboxList};
-use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
@@ -71,9 +70,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                         break 'pages;
                     }
                     items.push(rendered_item);
-                    if item.stage == InboxStage::Delivered
-                        && item.preview.as_untrusted() != GuardedMail::WITHHELD
-                    {
+                    if item.stage == InboxStage::Delivered {
                         shown_ids.push(item.id);
                     }
                 }

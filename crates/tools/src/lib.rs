@@ -53,7 +53,6 @@ use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
 use messaging_ipc::current::call::Call;
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest::GuardedSender;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -177,7 +176,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// files. Anything else is refused with `guarded_turn`. The answer has no news.
     pub async fn call_guarded(
         &self,
-        sender: &GuardedSender,
+        sender: &messaging_core::ids::PersonId,
         tool: &str,
         arguments: Value,
         call: &Value,

@@ -171,13 +171,6 @@ pub trait AgentLink: Send + Sync {
         async { Err(LinkError::new(Code::Forbidden, "this client does not save files")) }
     }
 
-    /// Starts the guard that the text of an item or a task needs, and returns its rules for the model.
-    ///
-    /// Errors: the text is withheld.
-    fn release(&self, _id: Ulid) -> impl Future<Output = Result<Option<String>, LinkError>> + Send {
-        async { Ok(None) }
-    }
-
     /// Whether the agent has the worker tools. False by default.
     fn has_workers(&self) -> bool {
         false

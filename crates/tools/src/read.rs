@@ -116,21 +116,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    /// Renders one item from position `start`, and updates its read state. That may guard the turn.
+    /// Renders one item from position `start`, and updates its read state.
     pub(crate) async fn read_id(
-        &self,
-        session: &ToolSession,
-        id: &Ulid,
-        start: PartReadPosition,
-    ) -> Result<ItemOutput, ToolError> {
-        let rules = self.link().release(*id).await?;
-        let mut rendered_item = self.read_released(session, id, start).await?;
-
-        rendered_item.notes_mut().extend(rules);
-        Ok(rendered_item)
-    }
-
-    async fn read_released(
         &self,
         session: &ToolSession,
         id: &Ulid,

@@ -88,15 +88,7 @@ pub(crate) enum ItemOutput {
     Delivery(Box<mail::DeliveryOutput>),
 }
 
-impl ItemOutput {
-    pub(crate) fn notes_mut(&mut self) -> &mut Notes {
-        match self {
-            Self::Message(message) => &mut message.header.item.notes,
-            Self::Task(task) => &mut task.header.summary.notes,
-            Self::Delivery(delivery) => &mut delivery.notes,
-        }
-    }
-}
+impl ItemOutput {}
 
 #[derive(Serialize)]
 #[serde(tag = "kind", rename = "saved")]

@@ -182,7 +182,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
         self.was_denied |= decision["behavior"] == "deny";
         let reason = decision["message"]
             .as_str()
-            .filter(|message| *message != messaging_harness::guard::DENIED);
+            .filter(|message| *message != messaging_harness::hook::DENIED);
         let detail = call.detail().map(|detail| detail.as_str().to_owned()).unwrap_or_default();
         let denial_prefix = format!("About your call `{} {detail}`:", call.tool.as_str());
         self.denials.extend(reason.map(|reason| format!("{denial_prefix} {reason}")));
@@ -193,7 +193,7 @@ impl AcpClientHost for AcpKeeperSession<'_> {
         let mut denials = std::mem::take(&mut self.denials);
         // OpenCode ends its turn at a denial, which would leave the task without a result.
         if std::mem::take(&mut self.was_denied) && denials.is_empty() && answer.trim().is_empty() {
-            denials.push(messaging_harness::guard::DENIED.to_owned());
+            denials.push(messaging_harness::hook::DENIED.to_owned());
         }
         if !denials.is_empty() {
             return Some(format!("{}\n\n{RESTATE}", denials.join("\n")));

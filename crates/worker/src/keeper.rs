@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 
 use messaging_core::code::Code;
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
-use messaging_harness::guard::worker_result::FrozenResultFile;
 use messaging_harness::transcript::log::{WorkerLogWriter, WorkerOutputStream};
 use messaging_harness::transcript::{self, WorkerTranscript, lock};
 use messaging_ipc::current::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
@@ -107,10 +106,6 @@ pub(super) fn run() -> ExitCode {
         transcript: Mutex::default(),
     });
     lock(&keeper.transcript).log = WorkerLogWriter::create(&plan.daemon.place(), &worker.task);
-    let frozen_result = FrozenResultFile::of(&plan.daemon.place(), &plan.spawn.worker_key);
-    lock(&keeper.transcript).frozen_result.clone_from(&frozen_result);
-    lock(&keeper.transcript).guarded_log_path =
-        super::guarded_log_path(&plan.daemon.place(), &worker.task);
 
     keeper.spawn_thread(WorkerKeeper::watch_for_stop);
     if plan.offered.is_none() && plan.rests_after.is_none() {
@@ -120,11 +115,7 @@ pub(super) fn run() -> ExitCode {
             keeper.is_abandoned.store(true, Ordering::SeqCst);
         });
     }
-    let status = keeper.run_worker(plan, &worker, &received);
-
-    // A file that stays is pruned later.
-    let _ = frozen_result.map(|file| file.remove());
-    status
+    keeper.run_worker(plan, &worker, &received)
 }
 
 /// Creates the worker's session and task, or rests until the daemon has created them.
@@ -206,22 +197,6 @@ impl WorkerKeeper {
         let is_prose = !matches!(format, WorkerOutputFormat::Text);
         self.spawn_thread(Self::report_output);
         let (mut reason, mut exit) = self.supervise(group, child, format, events);
-
-        let ended_guarded = lock(&self.transcript).check_frozen();
-        if ended_guarded && is_prose && reason == EndReason::Exited && exit.code != Some(0) {
-            // A guarded turn starts only after the worker's own turn has ended normally.
-            self.warn("After its own work, it failed while answering a guarded sender.", is_prose);
-            exit = WorkerExitStatus { code: Some(0), signal: None };
-        }
-
-        if lock(&self.transcript).has_withheld_output {
-            // Even a script that parses the output must learn that it is incomplete.
-            let note = format!(
-                "Output that followed a guarded sender's turn is left out. The person can read it with `messaging log {}`.",
-                worker.name
-            );
-            self.warn(&note, true);
-        }
 
         let mut session_file = Some(session_file);
         let has_failed = reason == EndReason::Exited && exit.code != Some(0);
@@ -540,7 +515,7 @@ impl WorkerKeeper {
     ) -> Option<Finish> {
         let exit_code = code.or((reason == EndReason::Exited).then_some(gate::NOT_RUN.into()));
         let mut transcript = lock(&self.transcript);
-        transcript.flush_logs();
+        transcript.log.flush();
         let stderr = Str::new(transcript.errors.cleaned_tail(STDERR_BYTES).0).ok()?;
         let (output, cut) = transcript.output.cleaned_tail(RESULT_BYTES);
         Some(Finish {

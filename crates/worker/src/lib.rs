@@ -42,7 +42,7 @@ use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid}
 use messaging_core::peer_text::one_line;
 use messaging_harness::session_file;
 use messaging_harness::table::Harness;
-pub use messaging_harness::transcript::log::{guarded_path as guarded_log_path, path as log_path};
+pub use messaging_harness::transcript::log::path as log_path;
 use messaging_ipc::params::worker::{PROMPT_BYTES, Spawn};
 use messaging_ipc::results::worker::Spawned;
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
@@ -66,7 +66,7 @@ use serde::{Deserialize, Serialize};
 pub use attach::WorkerWindow;
 use daemon::DaemonLocation;
 pub use idle::KEEPER_RECONNECT;
-pub use logs::{RUN_SEPARATOR, read_guarded_log_end, read_log_end};
+pub use logs::{RUN_SEPARATOR, read_log_end};
 pub use preset::WorkerHarness;
 pub use record::{EarlierWorkerRun, WorkerRecordFolder, WorkerRunRecord, tail_with_mark};
 pub use stage::{

@@ -2,14 +2,13 @@
 //! Spec: §11 "Workers"
 
 use std::io::{self, Read as _, Seek as _, SeekFrom};
-use std::path::PathBuf;
 
 use messaging_client::Place;
 use messaging_core::ids::Ulid;
 use messaging_harness::folder;
 use messaging_runtime::files::PathError;
 
-use super::{guarded_log_path, log_path};
+use super::log_path;
 
 /// The line between the logs of two runs.
 pub const RUN_SEPARATOR: &str = "--- next run ---\n";
@@ -18,19 +17,7 @@ pub const RUN_SEPARATOR: &str = "--- next run ---\n";
 ///
 /// Errors: the log is missing, or cannot be read.
 pub fn read_log_end(place: &Place, task: &Ulid, bytes: usize) -> io::Result<String> {
-    read_end(log_path(place, task), bytes)
-}
-
-/// Reads the last `bytes` of the plain output that a guarded turn kept out of a run's log, below a
-/// heading. It can have a guarded sender's text, so show it only to the person.
-#[must_use]
-pub fn read_guarded_log_end(place: &Place, task: &Ulid, bytes: usize) -> Option<String> {
-    let text = read_end(guarded_log_path(place, task), bytes).ok()?;
-    Some(format!("--- during and after a guarded turn; your agents do not see this ---\n{text}"))
-}
-
-fn read_end(path: Option<PathBuf>, bytes: usize) -> io::Result<String> {
-    let path = path.unwrap_or_default();
+    let path = log_path(place, task).unwrap_or_default();
     let mut file = folder::try_open(&path, false).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => io::Error::new(error.kind(), "the worker has no log"),
         _ => PathError::new("open", &path, error).into(),

@@ -129,7 +129,6 @@ async fn follow(
             if task.id != id || task.role != role {
                 continue;
             }
-            link.release_task(task.id).await?;
             has_ended = task.status.state.is_terminal();
             last_printed_state = Some((task.updated_at, task.status.clone()));
             let json = messaging_core::jcs::to_value(&event).unwrap_or_default();

@@ -222,8 +222,6 @@ async fn remove_leftovers(
             for task in run.earlier.iter().map(|earlier| &earlier.task).chain([&run.worker.task]) {
                 let _ =
                     messaging_worker::log_path(&socket_location, task).map(std::fs::remove_file);
-                let _ = messaging_worker::guarded_log_path(&socket_location, task)
-                    .map(std::fs::remove_file);
             }
             let outcome = match stage {
                 WorkerStage::Merged | WorkerStage::Done => stage,

@@ -8,7 +8,7 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, one_line, terminal_safe};
 use messaging_harness::folder;
 use messaging_runtime::files::PathError;
-use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, read_guarded_log_end, read_log_end};
+use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, read_log_end};
 use serde_json::json;
 
 use crate::context::CliContext;
@@ -54,12 +54,9 @@ pub(super) async fn print_logs(
         // The keeper (the process that writes the log) may have written only part of a multi-byte
         // character.
         let decodable_len = pending_bytes.iter().rposition(u8::is_ascii).map_or(0, |at| at + 1);
-        let mut text =
+        let text =
             String::from_utf8_lossy(&pending_bytes.drain(..decodable_len).collect::<Vec<_>>())
                 .into_owned();
-        if has_ended && crate::access::require_person(context).is_ok() {
-            text.extend(read_guarded_log_end(&socket_location, &worker.task, usize::MAX));
-        }
         let mut json = json!({"log": text});
         if !earlier_logs.is_empty() {
             json["earlier"] =

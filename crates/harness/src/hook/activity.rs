@@ -13,7 +13,7 @@ use messaging_core::{jcs, json};
 use messaging_ipc::current::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
 use messaging_ipc::latest;
 use messaging_ipc::params::activity::{
-    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Detail, Dialog, INPUT_BYTES,
+    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
     MOST_WAIT_SECONDS, ReportActivity,
 };
 use messaging_ipc::results::activity::Decision;
@@ -24,12 +24,10 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::session::HookDaemonSession;
-use super::{CALLS, HookHandler};
+use super::{CALLS, DENIED, HookHandler};
 use crate::collision::{self, EditCollisionInspector, IntendedFileChange, text};
-use crate::guard::DENIED;
-use crate::guard::state::ConversationGuard;
 use crate::hook_state::HookState;
-use crate::input::HookEventKind;
+use crate::input::{HookEventKind, is_messaging_tool};
 use crate::session_file::{LoadedSessionFile, worker};
 use crate::table::claude_code;
 use crate::tool_input::ToolCall;
@@ -63,10 +61,14 @@ pub(super) enum HookPermissionDecision {
 impl HookHandler<'_> {
     /// Reports a tool event on a connection of its own, without registering the session.
     pub(super) fn report_activity_only(&self, session_file: &LoadedSessionFile) -> Option<()> {
-        let event = self.activity_event(session_file, &[])?;
-        let report =
-            ReportActivity { key: session_file.record.key.clone(), event, take_collisions: false };
-        self.connect_briefly()?.call::<ActivityReport>(&report).ok().map(drop)
+        let mut daemon = self.connect_briefly()?;
+        for event in self.activity_events(session_file) {
+            let key = session_file.record.key.clone();
+            daemon
+                .call::<ActivityReport>(&ReportActivity { key, event, take_collisions: false })
+                .ok()?;
+        }
+        Some(())
     }
 
     /// Reports the event, and keeps the collisions that the daemon returns for the next note.
@@ -76,15 +78,16 @@ impl HookHandler<'_> {
         shown: &mut HookState,
         rng: &mut impl Random,
     ) -> Option<()> {
-        let event = self.activity_event(session.session_file, &[])?;
-        let report = ReportActivity { key: session.key(), event, take_collisions: true };
-        let collisions = session.daemon.call::<ActivityReport>(&report).ok()?.collisions;
-        shown.collisions.extend(
-            collisions
-                .iter()
-                .map(|collision| text::describe_collision(collision, clock::wall(), rng)),
-        );
-        shown.collisions.truncate(MOST_LINES);
+        for event in self.activity_events(session.session_file) {
+            let report = ReportActivity { key: session.key(), event, take_collisions: true };
+            let collisions = session.daemon.call::<ActivityReport>(&report).ok()?.collisions;
+            shown.collisions.extend(
+                collisions
+                    .iter()
+                    .map(|collision| text::describe_collision(collision, clock::wall(), rng)),
+            );
+            shown.collisions.truncate(MOST_LINES);
+        }
         Some(())
     }
 
@@ -145,6 +148,21 @@ impl HookHandler<'_> {
         super::connect(self.place, Instant::now() + BEFORE_TOOL)
     }
 
+    /// Describes the event. A batch ends the calls that have no hook of their own, and so their permission prompts.
+    fn activity_events(&self, session_file: &LoadedSessionFile) -> Vec<ActivityEvent> {
+        let hooks = &self.harness.row().hooks;
+        let has_own_hook = |tool: &str| {
+            hooks.edit_tools.contains(&tool)
+                || hooks.shell_tools.contains(&tool)
+                || is_messaging_tool(tool)
+        };
+        let calls = self.event.batch.iter().filter(|call| !has_own_hook(&call.tool));
+        let ends = calls.filter_map(|call| {
+            Some(ActivityEvent::ToolEnd { digest: call.digest()?, edited: List::default() })
+        });
+        ends.chain(self.activity_event(session_file, &[])).collect()
+    }
+
     /// Describes the event, if it changes what the agent is doing.
     fn activity_event(
         &self,
@@ -160,12 +178,7 @@ impl HookHandler<'_> {
                 Some(call),
             ) => ActivityEvent::ToolStart {
                 tool: call.tool.clone(),
-                // A worker's parent sees its activity.
-                detail: if session_file.record.is_worker && self.is_guarded() {
-                    Detail::cut("")?
-                } else {
-                    call.detail()?
-                },
+                detail: call.detail()?,
                 digest: call.digest()?,
                 changes: List::first(intents.iter().map(|intent| intent.change.clone()).collect()),
             },
@@ -227,12 +240,7 @@ impl HookHandler<'_> {
         &self,
         session_file: &LoadedSessionFile,
         call: &ToolCall,
-        guard: Option<&ConversationGuard>,
     ) -> Option<latest::AskApproval> {
-        let detail = call.detail();
-        let detail_for_sender = |sender| {
-            Detail::cut(&format!("for {sender}: {}", detail.as_deref().unwrap_or_default()))
-        };
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_fully_showable = real_paths.is_some() && is_showable(&call.input);
@@ -242,9 +250,7 @@ impl HookHandler<'_> {
             input: if is_fully_showable { call.input.clone() } else { Value::Null },
             folder: Str::cut(&folder.to_string_lossy())?,
             deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
-            detail: guard
-                .map(ConversationGuard::sender_name)
-                .map_or(detail.clone(), detail_for_sender),
+            detail: call.detail(),
             digest: if self.event.names_call { call.digest() } else { None },
             dialog: if self.has_no_window(session_file) {
                 Dialog::Never
@@ -257,19 +263,6 @@ impl HookHandler<'_> {
         });
         approval_request.real_paths = real_paths.unwrap_or_default();
         Some(approval_request)
-    }
-
-    /// Has the daemon ask the person about a call that the guard stopped, or return their answer.
-    pub(super) fn report_stopped_call(
-        &self,
-        session_file: &LoadedSessionFile,
-        guard: &ConversationGuard,
-    ) -> Option<latest::Decision> {
-        let mut approval_request =
-            self.approval_request(session_file, self.event.call.as_ref()?, Some(guard))?;
-        approval_request.denied_for = Some(guard.sender.clone());
-        let mut daemon = super::connect(self.place, Instant::now() + CALLS)?;
-        daemon.call::<ApprovalAsk>(&approval_request).ok()
     }
 
     /// Registers a permission prompt with the daemon, and returns the person's answer. Returns
@@ -286,13 +279,8 @@ impl HookHandler<'_> {
             // Nobody is asked: the harness refuses the call, and reports that itself.
             return None;
         }
-        let is_exempt = |guard: &ConversationGuard| {
-            self.event.subagent.as_ref().is_some_and(|id| guard.exempt_subagents.contains(id))
-        };
-        let guard = self.load_guard().unwrap_or_default().filter(|guard| !is_exempt(guard));
-        let mut approval_request = self.approval_request(session_file, call, guard.as_ref())?;
+        let mut approval_request = self.approval_request(session_file, call)?;
         approval_request.report_only |= !can_answer;
-        approval_request.guarded_for = guard.map(|guard| guard.sender);
 
         if !is_headless && let Some(shows_dialog) = hooks.shows_dialog {
             let session_file = session_file.clone();
@@ -329,7 +317,7 @@ impl HookHandler<'_> {
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
-    fn wait_for_decision(&self, mut ask: latest::AskApproval) -> Option<latest::Decision> {
+    fn wait_for_decision(&self, ask: latest::AskApproval) -> Option<latest::Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
         let connect = || super::connect(self.place, Instant::now() + CALLS);
         let mut daemon = connect()?;
@@ -337,8 +325,6 @@ impl HookHandler<'_> {
             daemon.set_deadline(until);
             match daemon.call::<ApprovalAsk>(&ask) {
                 Err(error) if error.code() == Code::DaemonUnavailable => {}
-                // An older daemon lacks that member.
-                Err(_) if ask.guarded_for.take().is_some() => continue,
                 answer => return answer.ok(),
             }
             // If the harness shows no dialog of its own while the hook runs, waiting blocks the

@@ -88,7 +88,6 @@ pub(crate) fn end_turn(
         ..HookEvent::new(conversation, "Interrupt", HookEventKind::Interrupt)
     };
     let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
-    hook.record_facts(session_file);
     let daemon = super::connect(place, Instant::now() + CALLS);
     let wait = StopHookWait { until: Instant::now(), since: Some(since) };
     hook.update_turn_and_show_news(daemon, session_file, &wait, &mut |_| false, &mut SystemRandom);
@@ -102,7 +101,7 @@ pub(crate) fn close_conversation(
 ) {
     // A daemon that misses this keeps the session until its server ends.
     let _ = daemon.and_then(|daemon| unregister(daemon, session_file));
-    SessionFacts::of(place, &session_file.record).clear_hook_facts();
+    SessionFacts::of(place, &session_file.record).set(SessionFact::HookRan, false);
     conversations::release(session_file);
 }
 

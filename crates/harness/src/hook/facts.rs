@@ -1,40 +1,20 @@
-//! Records what an event shows about its session.
-//! Spec: §11 "Guarded turns"
-
-use messaging_runtime::log::diagnostics::LogFailure as _;
+//! Records what an event shows about its session and its conversation.
+//! Spec: §11 "Requests in the window", "Answers"
 
 use super::HookHandler;
 use crate::form;
 use crate::input::HookEventKind;
-use crate::session_facts::{SessionFact, SessionFacts};
+use crate::session_facts::{FactFiles, SessionFact, SessionFacts};
 use crate::session_file::LoadedSessionFile;
+
+/// Marks a conversation that a hook has seen.
+const KNOWN_MARK: &str = "known";
+const FORK_MARK: &str = "fork";
 
 impl HookHandler<'_> {
     pub(super) fn record_facts(&self, session_file: &LoadedSessionFile) {
-        if !self.harness.enforces_guard() {
-            return;
-        }
-
         let facts = SessionFacts::of(self.place, &session_file.record);
         match &self.event.kind {
-            HookEventKind::BeforeTool { .. } if !facts.has(SessionFact::CallCheckedInTurn) => {
-                facts.set(SessionFact::HookRan, true);
-                facts.set(SessionFact::CallChecked, true);
-                facts.set(SessionFact::CallUnchecked, false);
-                facts.set(SessionFact::CallCheckedInTurn, true);
-            }
-            HookEventKind::Tool { .. }
-                if self.harness.row().hooks.checks_every_call && !self.event.has_failed =>
-            {
-                if !facts.has(SessionFact::CallChecked) {
-                    facts.set(SessionFact::CallUnchecked, true);
-                } else if self.was_denied() {
-                    facts.set(SessionFact::DenialIgnored, true);
-                }
-            }
-            HookEventKind::Stop { .. } | HookEventKind::Interrupt => {
-                facts.set(SessionFact::CallCheckedInTurn, false)
-            }
             HookEventKind::Prompt(prompt)
                 if prompt.contains(crate::note::WINDOW_PROMPT)
                     && !self.event.kind.is_line_prompt() =>
@@ -52,20 +32,29 @@ impl HookHandler<'_> {
         }
     }
 
-    /// Remembers that the guard has denied this call, in case it runs all the same.
-    pub(super) fn record_denial(&self) -> Option<()> {
-        self.guard_files()?
-            .set_mark(&self.event.conversation, &self.denial_mark()?)
-            .ok_or_log("write a mark")
+    /// Records whether the conversation is a fork. This needs no session, because the start hook may run before the server.
+    pub(super) fn record_origin(&self) {
+        let event = &self.event;
+        let is_start = matches!(event.kind, HookEventKind::Start { .. });
+        let is_new_turn = is_start || matches!(event.kind, HookEventKind::Prompt(_));
+        // A person who does not use messaging gets no folder.
+        if is_new_turn
+            && event.names_conversation
+            && event.peer.is_none()
+            && self.harness.has_hook_before_tool()
+            && self.place.folder().exists()
+            && let Some(files) = FactFiles::of(self.place)
+        {
+            if is_start && !event.starts_empty && !files.has_mark(&event.conversation, KNOWN_MARK) {
+                files.set_mark(&event.conversation, FORK_MARK);
+            }
+            files.set_mark(&event.conversation, KNOWN_MARK);
+        }
     }
 
-    fn was_denied(&self) -> bool {
-        self.guard_files()
-            .zip(self.denial_mark())
-            .is_some_and(|(files, mark)| files.has_mark(&self.event.conversation, &mark))
-    }
-
-    fn denial_mark(&self) -> Option<String> {
-        Some(format!("denied {:?} {}", self.event.turn, self.event.call_id.as_ref()?))
+    /// Whether the conversation began with a history that no hook has seen under its id.
+    pub(super) fn is_fork(&self) -> bool {
+        FactFiles::of(self.place)
+            .is_some_and(|files| files.has_mark(&self.event.conversation, FORK_MARK))
     }
 }

@@ -8,17 +8,17 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{CALLS, HookHandler};
 use crate::hook_state::LockedHookState;
-use crate::input::HookEventKind;
 use crate::session_file::LoadedSessionFile;
 use crate::workspace::{GitCheckoutInfo, repository_of};
 
 impl HookHandler<'_> {
-    /// Moves the session to the event's worktree, unless a guarded turn went there.
+    /// Moves the session to the event's worktree.
     pub(super) fn follow_folder_move(&self, session_file: &mut LoadedSessionFile) -> Option<()> {
         // A shared server's folder tells which windows are its own.
         if self.event.is_subagents
             || session_file.record.is_worker
             || self.harness.row().hooks.shares_server
+            || !self.harness.has_hook_before_tool()
         {
             return None;
         }
@@ -26,19 +26,6 @@ impl HookHandler<'_> {
         let reported = self.event.cwd.as_ref().filter(|cwd| *cwd != known)?;
         let checkout = GitCheckoutInfo::containing(&files::real(reported).ok()?)?;
         if known.exists() && GitCheckoutInfo::containing(known)?.root == checkout.root {
-            return None;
-        }
-
-        let guard_files = self.guard_files()?;
-        let key = session_file.record.key.as_str();
-        let mark = format!("entered {}", checkout.root.display());
-        if self.is_guarded() {
-            return guard_files.set_mark(key, &mark).ok_or_log("write a mark");
-        }
-        let enters_again = matches!(self.event.kind, HookEventKind::Tool { .. })
-            && !self.event.has_failed
-            && self.event.call.as_ref().is_some_and(|call| call.tool.ends_with("Worktree"));
-        if guard_files.has_mark(key, &mark) && !enters_again {
             return None;
         }
 

@@ -4,15 +4,12 @@
 use messaging_core::b64;
 use messaging_core::random::{self, Random};
 use messaging_ipc::current::call::NewsList;
-use messaging_ipc::latest::NewsPage;
 use messaging_ipc::params::news::ListNews;
-use messaging_ipc::results::news::{self, NewsEntry};
+use messaging_ipc::results::news::{NewsEntry, NewsPage};
 use messaging_ipc::scalars::Count;
 
-use super::guard::AdmittedNews;
 use super::session::HookDaemonSession;
 use super::{HookHandler, HookPrintFn};
-use crate::guard::schedule::NewsDeliveryPoint;
 use crate::hook_state::HookState;
 use crate::input::HookEventKind;
 use crate::note::{self, HookNote, HookNoteLimits, HookNoteStyle, long, reminder};
@@ -22,8 +19,6 @@ use crate::why_tool;
 
 /// The maximum number of news entries fetched.
 const LOOK: u64 = 100;
-/// What the window shows when the person's prompt has not ended the guard.
-const STILL_GUARDED: &str = "Messaging: this counts as your answer to a guarded turn, so the guard stays. Your next prompt ends it.";
 
 /// What one note shows.
 pub(super) struct HookNoteContent<'a> {
@@ -31,7 +26,6 @@ pub(super) struct HookNoteContent<'a> {
     /// The number of unseen items, shown or not.
     pub(super) waits: u64,
     pub(super) budget: HookNoteLimits,
-    pub(super) admitted: AdmittedNews,
 }
 
 impl HookHandler<'_> {
@@ -43,7 +37,7 @@ impl HookHandler<'_> {
             peer: self.event.peer.clone(),
             at_stop: false,
         };
-        session.daemon.call::<NewsList>(&list_params.into()).ok()
+        session.daemon.call::<NewsList>(&list_params.into()).ok().map(|page| page.released)
     }
 
     /// Prints the text for this event, if any, and tells the daemon which entries were offered to
@@ -57,29 +51,10 @@ impl HookHandler<'_> {
         rng: &mut impl Random,
     ) -> Option<u64> {
         let event = &self.event;
-        let news::NewsPage { mut entries, items, mark, has_waiter, .. } = page.released;
-        let is_wake =
-            matches!(&event.kind, HookEventKind::Prompt(prompt) if note::is_bare_wake(prompt));
-        let delivery_point = if is_wake && shown.reminder.is_none() {
-            NewsDeliveryPoint::Boundary
-        } else {
-            NewsDeliveryPoint::MidTurn
-        };
-        let count_items = |entries: &[NewsEntry]| {
-            entries.iter().filter(|entry| matches!(entry, NewsEntry::Item { .. })).count()
-        };
-        let listed_count = count_items(&entries);
+        let NewsPage { mut entries, items, mark, has_waiter, .. } = page;
         if matches!(event.kind, HookEventKind::Start { .. }) {
             entries.clear();
         }
-        let admitted = self.admit_news(
-            session.session_file,
-            shown,
-            &mut entries,
-            &page.guarded,
-            delivery_point,
-        )?;
-        let deferred_count = listed_count - count_items(&entries);
         let address = session.registered.address.clone();
         let unread = session.registered.unread;
 
@@ -126,12 +101,6 @@ impl HookHandler<'_> {
                 texts.push(reminder.text);
                 lines = reminder.lines;
             }
-            if event.kind.is_human_prompt()
-                && let Some(notice) = &admitted.notice
-            {
-                texts.push(notice.clone());
-                lines.push(STILL_GUARDED.to_owned());
-            }
             if !has_waiter {
                 texts.extend(self.waiter_request(session.session_file));
             }
@@ -141,8 +110,7 @@ impl HookHandler<'_> {
             shown.can_wake = has_waiter || self.will_start_waiter(session.session_file);
         }
 
-        let unseen_count =
-            items.saturating_sub(u64::try_from(pushed_entries.len() + deferred_count).ok()?);
+        let unseen_count = items.saturating_sub(u64::try_from(pushed_entries.len()).ok()?);
         let mut budget = self.options.budget;
         if entries.iter().take(budget.items).any(long::is_from_parent) {
             budget.bytes = note::MOST_BYTES;
@@ -151,7 +119,7 @@ impl HookHandler<'_> {
             .compose_note(
                 session,
                 shown,
-                HookNoteContent { entries: &entries, waits: unseen_count, budget, admitted },
+                HookNoteContent { entries: &entries, waits: unseen_count, budget },
                 rng,
             )
             .unwrap_or_default();
@@ -174,7 +142,7 @@ impl HookHandler<'_> {
         &self,
         session: &mut HookDaemonSession<'_>,
         shown: &mut HookState,
-        HookNoteContent { entries, waits, budget, admitted }: HookNoteContent<'_>,
+        HookNoteContent { entries, waits, budget }: HookNoteContent<'_>,
         rng: &mut impl Random,
     ) -> Option<HookNote> {
         entries.first()?;
@@ -184,16 +152,16 @@ impl HookHandler<'_> {
         // A turn run for a peer has its own context, which may show a guarded sender's text but
         // must not learn the conversation's key.
         let is_own_turn = self.event.peer.is_none();
+        // A model gives a hook's text a privileged role, so a guarded sender's mail never gets there.
+        let needs_pointers = self.options.pointers || entries.iter().any(long::may_be_approved);
         let style = HookNoteStyle {
-            pointers: (self.options.pointers && is_own_turn) || admitted.needs_pointers,
+            pointers: needs_pointers && is_own_turn,
             budget,
             alone: long::BYTES,
             explains: !is_explained || !is_own_turn,
             key: is_own_turn.then_some(key),
-            guarded: &admitted.guarded,
         };
         note::with_bodies(entries, &bodies, waits, style, rng)
-            .map(|note| note.append_line(admitted.notice))
     }
 
     /// Returns text that asks the model to start the waiter, for harnesses in which only the model

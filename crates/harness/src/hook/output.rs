@@ -71,11 +71,11 @@ impl HookHandler<'_> {
         };
 
         if self.event.takes_json {
-            // A start-up file may print only now and then, and a guard must hold then too.
+            // A start-up file may print only now and then, and a refusal must hold then too.
             let uses_login_shell = self.harness.row().hooks.uses_login_shell;
             let needs_status = || {
                 if self.is_before_tool() {
-                    (uses_login_shell || self.harness.runs_persons_script()) && self.is_guarded()
+                    uses_login_shell || self.harness.runs_persons_script()
                 } else {
                     uses_login_shell && self.event.kind.is_line_prompt()
                 }
@@ -87,15 +87,15 @@ impl HookHandler<'_> {
         Some(output)
     }
 
-    /// Returns the reason with which a document stops a call, a prompt, a turn or a turn's end.
-    pub(super) fn refusal_in<'d>(&self, document: &'d Value) -> Option<&'d str> {
+    /// Returns the reason with which a document stops a call, a prompt or a turn's end.
+    fn refusal_in<'d>(&self, document: &'d Value) -> Option<&'d str> {
         let specific = document.get("hookSpecificOutput").unwrap_or(document);
         let reason = if specific["permissionDecision"] == "deny" {
             &specific["permissionDecisionReason"]
         } else if matches!(self.event.kind, HookEventKind::Stop { .. }) {
             document.get("reason").or(document.pointer(CONTEXT))?
         } else {
-            document.get("reason").or(document.get("stopReason"))?
+            document.get("reason")?
         };
         reason.as_str()
     }

@@ -3,13 +3,11 @@
 
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
-use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_ipc::current::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
 use messaging_ipc::latest;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::session::Register;
 use messaging_ipc::params::worker::GetObserved;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::results::session::Registered;
@@ -33,7 +31,7 @@ impl<'a> HookDaemonSession<'a> {
         session_file: &'a LoadedSessionFile,
         register: &latest::Register,
     ) -> Option<Self> {
-        let registered = register_with_turn(&mut daemon, register)?;
+        let registered = daemon.call::<SessionRegister>(register).ok()?;
         Some(Self { daemon, session_file, registered })
     }
 
@@ -100,20 +98,5 @@ impl<'a> HookDaemonSession<'a> {
         let pointers = List::new(pointers).ok();
         let ack = AckNews { key: self.key(), ids, read: read_ids, pointers, as_of: Some(mark) };
         self.daemon.call::<NewsAck>(&ack).ok().map(|acked| acked.mark)
-    }
-}
-
-/// Registers, and says what guards the conversation. A daemon before 0.6.0 refuses those members.
-pub(super) fn register_with_turn(
-    daemon: &mut Blocking,
-    params: &latest::Register,
-) -> Option<Registered> {
-    match daemon.call::<SessionRegister>(params) {
-        Err(error)
-            if error.code() == Code::InvalidRequest && (params.turn.is_some() || params.forked) =>
-        {
-            register_with_turn(daemon, &Register::from(params.clone()).into())
-        }
-        registered => registered.ok(),
     }
 }

@@ -15,23 +15,20 @@ use messaging_core::secrets;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::current::call::{
-    ActivityList, NewsEndTurn, NewsList, SessionRegister, TaskGet, WorkerAwaitNews,
+    ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews,
 };
-use messaging_ipc::latest::{GuardedMail, ListNews, NewsPage};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};
 use messaging_ipc::params::task::Get;
 use messaging_ipc::params::worker::AwaitNews;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::results::news::{NewsEntry, NewsPage};
 use messaging_ipc::results::worker::WorkerNews;
-use messaging_ipc::scalars::{Count, List, Str};
+use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
 use super::news::HookNoteContent;
 use super::session::HookDaemonSession;
 use super::{CALLS, HookHandler, HookPrintFn};
-use crate::guard::schedule::NewsDeliveryPoint;
-use crate::guard::text::END_SCRIPTS;
 use crate::hook_state::{HookState, PendingReminder, read_unlocked};
 use crate::input::HookEventKind;
 use crate::note::{HookNote, HookNoteLimits, long, reminder};
@@ -44,7 +41,6 @@ use crate::wake::{self, RETRY};
 const STEERS: u32 = 5;
 const ANSWERS: u32 = 3;
 const WORKERS: u32 = 20;
-const DEFERRED: u32 = 10;
 /// The maximum number of items that one held stop shows. They are instructions from the parent
 /// (steers), or messages and results from workers.
 const ITEMS: usize = 20;
@@ -95,8 +91,6 @@ enum StopHookDecision {
     /// to wait.
     Stuck(Vec<SessionName>, Ms),
     Remind(Vec<InboxItem>),
-    /// Some of this news waited for the turn to end, and no wake will show it.
-    Deferred(Vec<NewsEntry>),
     Wait,
     Pass,
 }
@@ -116,17 +110,15 @@ impl HookHandler<'_> {
                 .report_turn_end(session, shown)
                 .map_or(StopHookDecision::Pass, StopHookDecision::Remind);
         }
-        if let Some(steers) = filter_if_allowed(
-            shown.stops.steers < STEERS,
-            &page.released.entries,
-            long::is_from_parent,
-        ) {
+        if let Some(steers) =
+            filter_if_allowed(shown.stops.steers < STEERS, &page.entries, long::is_from_parent)
+        {
             return StopHookDecision::Steers(steers);
         }
 
         let is_first_stop = self.event.kind == HookEventKind::Stop { going_on: false };
         let may_answer = self.options.hold_stop && is_first_stop && shown.holds < ANSWERS;
-        if let Some(answers) = filter_if_allowed(may_answer, &page.released.entries, |entry| {
+        if let Some(answers) = filter_if_allowed(may_answer, &page.entries, |entry| {
             self.entry_holds_stop(session, entry)
         }) {
             return StopHookDecision::Answers(answers);
@@ -143,7 +135,7 @@ impl HookHandler<'_> {
                 || (waits_for_workers
                     && matches!(entry, NewsEntry::Item { from_terminal: true, .. }))
         };
-        if let Some(news) = filter_if_allowed(may_wait, &page.released.entries, ends_wait) {
+        if let Some(news) = filter_if_allowed(may_wait, &page.entries, ends_wait) {
             return StopHookDecision::Workers(news);
         }
         if let Some((names, since)) =
@@ -152,23 +144,9 @@ impl HookHandler<'_> {
             return StopHookDecision::Stuck(names, since);
         }
 
-        let may_show_deferred = shown.stops.deferred < DEFERRED
-            && !page.released.has_waiter
-            && !self.continues_by_wake(session.session_file, page);
-        // A run without a window would be gone when the person answers.
-        let awaits_approval = page.awaits_approval
-            && self.has_no_window(session.session_file)
-            && !wait.time_left().is_zero();
-        let has_answered_call = page.guarded.iter().any(|mail| !mail.answered_calls.is_empty());
         match self.report_turn_end(session, shown) {
             Some(items) => StopHookDecision::Remind(items),
-            None if waits_for_workers && !has_answered_call => StopHookDecision::Wait,
-            None if may_show_deferred
-                && self.has_deferred_news(&page.released.entries, &page.guarded) =>
-            {
-                StopHookDecision::Deferred(page.released.entries.clone())
-            }
-            None if waits_for_workers || awaits_approval => StopHookDecision::Wait,
+            None if waits_for_workers => StopHookDecision::Wait,
             None => StopHookDecision::Pass,
         }
     }
@@ -182,7 +160,7 @@ impl HookHandler<'_> {
             Some(WakeMethod::Rewake | WakeMethod::Extension { .. } | WakeMethod::Server { .. })
         );
         self.queue_waiter_command(session_file).is_some()
-            || (waits_during_turns && self.options.waiter.is_some() && page.released.has_waiter)
+            || (waits_during_turns && self.options.waiter.is_some() && page.has_waiter)
     }
 
     /// Reports the end of the turn, and returns what the model should be reminded of, if anything.
@@ -201,15 +179,8 @@ impl HookHandler<'_> {
         end_turn_params.peer_turns = self.waiter_command(WakeMethod::Plugin).is_some();
         end_turn_params.peer.clone_from(&self.event.peer);
         end_turn_params.dry_run = self.event.kind == HookEventKind::BeforeStop;
-        end_turn_params.guarded = self.is_guarded();
 
-        let mut ended = session.daemon.call::<NewsEndTurn>(&end_turn_params);
-        if ended.is_err() && std::mem::take(&mut end_turn_params.guarded) {
-            // An older daemon lacks that member, and would pass the text on.
-            end_turn_params.text = None;
-            ended = session.daemon.call::<NewsEndTurn>(&end_turn_params);
-        }
-        let ended = ended.ok()?;
+        let ended = session.daemon.call::<NewsEndTurn>(&end_turn_params).ok()?;
         Some(ended.remind).filter(|items| !items.is_empty())
     }
 
@@ -261,18 +232,14 @@ impl HookHandler<'_> {
                 self.turn_state(shown).record_held_stop(self.harness, &self.event);
                 shown.explained |= !note.ids.is_empty();
                 session.daemon.set_deadline(Instant::now() + CALLS);
-                let mark = session
-                    .record_pending_delivery(note, Vec::new(), page.released.mark)
-                    .unwrap_or(page.released.mark);
-                self.report_new_turn(session, shown);
-                mark
+                session.record_pending_delivery(note, Vec::new(), page.mark).unwrap_or(page.mark)
             }
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
-            None if self.event.peer.is_some() => page.released.mark,
-            None if self.harness.row().hooks.reports_idle => page.released.mark,
+            None if self.event.peer.is_some() => page.mark,
+            None if self.harness.row().hooks.reports_idle => page.mark,
             None => {
-                if !page.released.entries.is_empty()
+                if !page.entries.is_empty()
                     && self.queue_waiter_command(session.session_file).is_some()
                 {
                     // An earlier turn's waiter would start a turn for this news, and the new one a second.
@@ -281,7 +248,7 @@ impl HookHandler<'_> {
                 let idle_registration =
                     self.registration(session.session_file, SessionState::Idle)?;
                 session.daemon.call::<SessionRegister>(&idle_registration.into()).ok()?;
-                page.released.mark
+                page.mark
             }
         };
 
@@ -300,70 +267,26 @@ impl HookHandler<'_> {
     ) -> Option<HookNote> {
         let hold_limits =
             HookNoteLimits { items: ITEMS, bytes: self.harness.row().hooks.hold_bytes };
-        let is_deferred = matches!(verdict, StopHookDecision::Deferred(_));
-        let (mut entries, count, budget) = match verdict {
+        let (entries, count, budget) = match verdict {
             StopHookDecision::Steers(entries) => (entries, &mut shown.stops.steers, hold_limits),
             StopHookDecision::Workers(entries) => (entries, &mut shown.stops.workers, hold_limits),
             StopHookDecision::Answers(entries) => (entries, &mut shown.holds, self.options.budget),
-            StopHookDecision::Deferred(entries) => {
-                (entries, &mut shown.stops.deferred, self.options.budget)
-            }
             StopHookDecision::Stuck(names, since) => {
                 shown.stops.workers += 1;
                 shown.stuck_since = Some(since);
                 return Some(reminder::stuck_workers_note(&names));
             }
-            StopHookDecision::Remind(items) => return self.compose_reminder(session, shown, items),
+            StopHookDecision::Remind(items) => return Some(reminder::write(&items)),
             StopHookDecision::Wait | StopHookDecision::Pass => return None,
         };
         *count += 1;
 
-        let delivery_point =
-            if is_deferred { NewsDeliveryPoint::Boundary } else { NewsDeliveryPoint::Hold };
-        let admitted = self.admit_news(
-            session.session_file,
-            shown,
-            &mut entries,
-            &page.guarded,
-            delivery_point,
-        )?;
-        if admitted.waits_for_script {
-            return Some(HookNote { text: END_SCRIPTS.to_owned(), ..HookNote::default() });
-        }
-        let unseen_count = if page.guarded.is_empty() && admitted.notice.is_none() {
-            page.released.items
-        } else {
-            0
-        };
         self.compose_note(
             session,
             shown,
-            HookNoteContent { entries: &entries, waits: unseen_count, budget, admitted },
+            HookNoteContent { entries: &entries, waits: page.items, budget },
             rng,
         )
-    }
-
-    /// Writes a reminder of one side's items. A guarded sender's starts the guard.
-    fn compose_reminder(
-        &self,
-        session: &mut HookDaemonSession<'_>,
-        shown: &HookState,
-        mut items: Vec<InboxItem>,
-    ) -> Option<HookNote> {
-        let guarded_mail = session.classify_guarded(&items)?;
-        let entry = |item: &InboxItem| NewsEntry::Item { item: item.clone(), from_terminal: false };
-        let mut entries = items.iter().map(entry).collect();
-        let admitted_news = self.admit_news(
-            session.session_file,
-            shown,
-            &mut entries,
-            &guarded_mail,
-            NewsDeliveryPoint::Reminder,
-        )?;
-
-        items.retain(|item| entries.iter().any(|entry| entry.id() == item.id));
-        (!items.is_empty())
-            .then(|| reminder::write(&items, &guarded_mail).append_line(admitted_news.notice))
     }
 
     /// Waits for workers, and decides again whether to hold the stop each time the wait ends for a
@@ -470,11 +393,6 @@ impl HookHandler<'_> {
 }
 
 impl HookDaemonSession<'_> {
-    pub(super) fn classify_guarded(&mut self, items: &[InboxItem]) -> Option<Vec<GuardedMail>> {
-        let ids = List::new(items.iter().map(|item| item.id).collect()).ok()?;
-        Some(self.daemon.call::<NewsList>(&ListNews::classifying(self.key(), ids)).ok()?.guarded)
-    }
-
     /// Lists the workers that have begun to wait for approval since the agent was last told, and the latest such time.
     fn workers_awaiting_approval(&mut self, shown: &HookState) -> Option<(Vec<SessionName>, Ms)> {
         let mut activities =

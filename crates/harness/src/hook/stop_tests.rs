@@ -192,7 +192,6 @@ fn own_mail_is_whole_up_to_8_kib_and_a_request_beyond_but_other_mail_is_a_previe
         (json!({"consent": "trusted", "requireReply": false}), 12_000, true),
         (json!({"consent": "trusted", "kind": "task", "taskId": id(7)}), 12_000, true),
         (json!({"consent": "trusted"}), 300, false),
-        (json!({"consent": "guarded", "requireReply": false}), 300, false),
     ] {
         let (mut fixture, state) = start();
         let body = "x".repeat(bytes);
@@ -203,6 +202,17 @@ fn own_mail_is_whole_up_to_8_kib_and_a_request_beyond_but_other_mail_is_a_previe
         let text = fixture.tool().unwrap();
         assert_eq!([text.contains(&body), !text.contains("Truncated")], [is_whole; 2], "{members}");
     }
+}
+
+#[test]
+fn guarded_mail_is_a_pointer_also_without_the_option() {
+    let (mut fixture, state) = start();
+    let mut entry = mail(1, &json!({"consent": "guarded", "requireReply": false}));
+    entry["item"]["preview"] = json!("their words");
+    state.lock().unwrap().entries = vec![entry];
+
+    let text = fixture.tool().unwrap();
+    assert!(text.contains("(guarded)") && !text.contains("their words"), "{text}");
 }
 
 #[test]

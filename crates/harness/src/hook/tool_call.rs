@@ -3,7 +3,6 @@
 
 use messaging_core::random::Random;
 use messaging_runtime::ancestry::ProcessAncestry;
-use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 
 use super::activity::HookPermissionDecision;
@@ -39,15 +38,15 @@ impl HookHandler<'_> {
         }
 
         let Some(session_file) = find() else { return };
-        if !self.options.allow_files
+        if let Some(refusal) = self.check_collisions(&session_file, rng) {
+            print(&(hooks.deny)(&refusal));
+        } else if !self.options.allow_files
             && let Some(question) = question
         {
+            // This comes last, because a harness ignores the question of a hook that dies after leaving its ticket.
             self.ask_for_approval(question, &session_file, print);
         } else if self.options.allow {
             self.approve_our_tool(&session_file, print);
-        }
-        if let Some(refusal) = self.check_collisions(&session_file, rng) {
-            print(&(hooks.deny)(&refusal));
         }
     }
 
@@ -62,7 +61,6 @@ impl HookHandler<'_> {
         let hooks = &self.harness.row().hooks;
         let refusal =
             hooks.prompts_first.then(|| self.check_collisions(session_file, rng)).flatten();
-        let refusal = refusal.or_else(|| self.hint_instead_of_prompt());
         let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
         let own_decision = if self.event.takes_json {
             denial.or_else(|| self.approve_in_plan_mode())
@@ -77,7 +75,7 @@ impl HookHandler<'_> {
 
     /// Allows reading and answering mail, about which Claude Code's plan mode asks although they are pre-approved.
     ///
-    /// Our hook never asks about these calls, so the prompt is not the guard's. Nor may a plan give other agents work.
+    /// Our hook never asks about these calls, so the prompt is not ours. A plan may not give other agents work.
     fn approve_in_plan_mode(&self) -> Option<HookPermissionDecision> {
         let call = self.event.call.as_ref()?;
         if self.harness != Harness::ClaudeCode
@@ -87,7 +85,6 @@ impl HookHandler<'_> {
             return None;
         }
 
-        let is_guarded = self.load_guard().ok_or_log("read the guard")?.is_some();
         let is_text_member = |name: &String| {
             ["to", "text", "replyTo", "requireReply", "wait"].contains(&name.as_str())
         };
@@ -96,7 +93,7 @@ impl HookHandler<'_> {
             "send" => {
                 // With `to`, a reply can go to anybody.
                 let is_reply = call.input["replyTo"].is_string() && call.input["to"].is_null();
-                call.input.as_object()?.keys().all(is_text_member) && (is_guarded || is_reply)
+                call.input.as_object()?.keys().all(is_text_member) && is_reply
             }
             _ => false,
         };

@@ -92,7 +92,7 @@ impl HookHandler<'_> {
 
         let previous_state = locked_state.shown.clone();
         let hook_state = &mut locked_state.shown;
-        let step = self.advance_turn(session_file, hook_state);
+        let step = self.advance_turn(hook_state);
 
         let may_hold = step.shows && matches!(event.kind, HookEventKind::Stop { .. });
         let state = match event.kind {
@@ -116,12 +116,6 @@ impl HookHandler<'_> {
                     && self.is_fork();
             registration.conversation =
                 hook_state.conversation.as_deref().and_then(|id| Printable::parse(id).ok());
-            // At a prompt, the news has yet to decide whose turn begins.
-            let follows_call =
-                matches!(event.kind, HookEventKind::Tool { .. } | HookEventKind::Batch { .. });
-            registration.turn = self
-                .running_turn(hook_state)
-                .filter(|turn| follows_call || turn.guarded_for.is_some());
             let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
             SessionFacts::of(self.place, &session_file.record).set_name(&session.registered.name);
             // Reading Claude Code's settings is slow, and its batch event follows before the model is called.
@@ -153,11 +147,8 @@ impl HookHandler<'_> {
             let news_mark = if step.shows {
                 self.print_news(&mut session, hook_state, page, print, rng)?
             } else {
-                page.released.mark
+                page.mark
             };
-            if matches!(event.kind, HookEventKind::Prompt(_)) {
-                self.report_new_turn(&mut session, hook_state);
-            }
             if step.seals {
                 self.turn_state(hook_state).seal_pending_deliveries(self.harness, event, news_mark);
             }
@@ -174,11 +165,7 @@ impl HookHandler<'_> {
     }
 
     /// Records the event in the hook's own state, and returns what it means for the turn.
-    fn advance_turn(
-        &self,
-        session_file: &LoadedSessionFile,
-        shown: &mut HookState,
-    ) -> HookTurnStep {
+    fn advance_turn(&self, shown: &mut HookState) -> HookTurnStep {
         let event = &self.event;
         let is_other_conversation =
             |known: &String| event.names_conversation && *known != event.conversation;
@@ -195,17 +182,6 @@ impl HookHandler<'_> {
             shown.record_event(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.kind);
         }
-        let conversation = shown.conversation.clone().unwrap_or_default();
-        // After a failure, the hook before a tool tries again.
-        self.record_session(session_file, &conversation).ok_or_log("record the session");
-        if let HookEventKind::Prompt(prompt) = &event.kind {
-            // After a failure the guard stays, and the next prompt tries again.
-            self.update_guard_at_prompt(session_file, &conversation, prompt, step.seals)
-                .ok_or_log("update the guard");
-        }
-        // A folder that cannot be written has already denied the call.
-        self.record_guarded_background(&session_file.record.key, shown)
-            .ok_or_log("record a guarded turn");
         if matches!(event.kind, HookEventKind::Stop { .. }) {
             shown.set_background(&event.background, clock::wall());
         }
@@ -245,8 +221,6 @@ impl HookHandler<'_> {
         let HookEvent { kind, answer, peer, .. } = &self.event;
         let (role, text) = match (kind, answer) {
             _ if !session.registered.peek || peer.is_some() => return,
-            // Other agents may peek.
-            _ if self.is_guarded() => return,
             (HookEventKind::Prompt(prompt), _) if kind.is_human_prompt() => {
                 (TurnRole::User, prompt)
             }

@@ -37,9 +37,6 @@ impl HookHandler<'_> {
         session_file: Option<&LoadedSessionFile>,
         arguments: &Value,
     ) -> Result<(), WhyRefusal> {
-        if self.is_guarded() {
-            return Err(WhyRefusal::UntrustedText);
-        }
         let session_file = session_file.ok_or(WhyRefusal::Unknown)?;
 
         let mut daemon = super::connect(self.place, Instant::now() + CONNECT_TIMEOUT)

@@ -23,7 +23,7 @@ impl HookHandler<'_> {
         if self.event.kind.is_line_prompt() { self.harness.row().hooks.block_prompt } else { None }
     }
 
-    /// Blocks such a prompt. No turn begins, so the guard and the news stay as they are.
+    /// Blocks such a prompt. No turn begins, so the news stays as it is.
     pub(super) fn show_idle_lines(
         &self,
         block: fn(&str) -> Value,
@@ -60,7 +60,12 @@ impl HookHandler<'_> {
             (_, HookEventKind::Prompt(_)) => true,
             // Their waiters show the lines during a turn.
             (Some(WakeMethod::Plugin | WakeMethod::Extension { .. }), _) => false,
-            (_, kind) => matches!(kind, HookEventKind::Tool { .. } | HookEventKind::Stop { .. }),
+            (_, kind) => matches!(
+                kind,
+                HookEventKind::Tool { .. }
+                    | HookEventKind::Batch { .. }
+                    | HookEventKind::Stop { .. }
+            ),
         };
         match daemon {
             Some(daemon)

@@ -6,7 +6,7 @@ use super::HEAD;
 /// The prompt that wakes an idle agent. It is fixed, so it never carries a peer's words.
 pub const NUDGE: &str = "Messaging: you have news. If none is shown, call messaging_inbox.";
 
-/// The prompt that a hook blocks, to show the person a line. Its last word keeps every version from taking it for the person's, which would end a guard.
+/// The prompt that a hook blocks, to show the person a line. Its last word keeps every version from taking it for the person's.
 pub(crate) const WINDOW_PROMPT: &str =
     "Messaging has a notification for the person, and nothing for the agent. (messaging-wake)";
 
@@ -17,12 +17,6 @@ pub(crate) fn is_program_prompt(prompt: &str) -> bool {
     prompt.starts_with(HEAD) || wake_phrases.iter().any(|text| prompt.contains(text))
 }
 
-/// Whether a prompt only wakes the agent, and brings no note of its own.
-pub(crate) fn is_bare_wake(prompt: &str) -> bool {
-    (prompt.trim().is_empty() || is_program_prompt(prompt))
-        && !prompt.replace(NUDGE, "").contains(HEAD)
-}
-
 /// Whether a prompt is the person's own work: typed, or from a subagent or a schedule of theirs.
 #[must_use]
 pub fn is_own_work(prompt: &str) -> bool {
@@ -30,7 +24,7 @@ pub fn is_own_work(prompt: &str) -> bool {
 }
 
 /// Whether a prompt is a harness's tag around a text of ours.
-pub(crate) fn is_pushed_note(prompt: &str) -> bool {
+fn is_pushed_note(prompt: &str) -> bool {
     prompt.trim_start().starts_with('<') && prompt.contains(HEAD)
 }
 

@@ -116,11 +116,7 @@ pub fn find_if_keeper_hidden(place: &Place) -> Option<LoadedSessionFile> {
 /// The kind of agent that a worker has if it runs a plain command.
 pub const PLAIN_COMMAND: &str = "worker";
 
-impl LoadedSessionFile {
-    pub(crate) fn is_plain_worker(&self) -> bool {
-        self.record.is_worker && self.record.agent.as_str() == PLAIN_COMMAND
-    }
-}
+impl LoadedSessionFile {}
 
 /// Returns the nearest worker among a process's ancestors, unless another harness has already
 /// joined that worker's session.

@@ -100,10 +100,10 @@ impl DesiredSetup {
     }
 
     /// Returns the hook as a shell command, with `more` arguments.
-    pub(super) fn hook_command(&self, more: &[&str], must_succeed: bool) -> Option<String> {
+    pub(super) fn hook_command(&self, more: &[&str]) -> Option<String> {
         let mut words = self.hook.clone()?;
         words.extend(more.iter().map(|&word| word.to_owned()));
-        Some(self.shell.line_if_installed(&words, must_succeed))
+        Some(self.shell.line_if_installed(&words))
     }
 
     /// Returns the command with which a model waits for mail, or `None` without `--wake`.

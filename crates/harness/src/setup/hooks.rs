@@ -3,7 +3,7 @@
 //! Spec: §11
 
 use crate::form;
-use crate::shell::{HOOK_FAILED, HookShell};
+use crate::shell::HookShell;
 use crate::table::{Harness, HookEventSpec, HookEventTag};
 use serde_json::{Value, json};
 
@@ -25,14 +25,6 @@ pub(super) struct InstalledHookEntry {
     pub(super) program: String,
     /// The hook as it is written.
     pub(super) entry: Value,
-}
-
-impl InstalledHookEntry {
-    /// Whether the harness stops a call when this hook fails, as far as its settings can say so.
-    pub(super) fn blocks_on_failure(&self, harness: Harness) -> bool {
-        (cfg!(windows) || self.command.contains(HOOK_FAILED))
-            && (!harness.row().hooks.has_on_failure || self.entry["onFailure"] == "block")
-    }
 }
 
 /// Returns the file with our hooks replaced by exactly the wanted ones. With `None`, all our hooks
@@ -94,9 +86,13 @@ fn set_as(
             };
         }
 
-        for entry in missing_entries {
+        for mut entry in missing_entries {
             let item = match event.matcher {
-                _ if !grouped => entry,
+                Some(matcher) if !grouped => {
+                    entry["matcher"] = matcher.into();
+                    entry
+                }
+                None if !grouped => entry,
                 Some(matcher) => json!({"matcher": matcher, "hooks": [entry]}),
                 None => json!({"hooks": [entry]}),
             };
@@ -150,7 +146,8 @@ fn build_entries(
     want: &DesiredSetup,
     grouped: bool,
 ) -> Vec<Value> {
-    if event.serves_form() && !(want.wake && want.hook.is_some()) {
+    let is_unwanted_form = event.serves_form() && !(want.wake && want.hook.is_some());
+    if is_unwanted_form || event.kind == HookEventTag::Retired {
         return Vec::new();
     }
     if event.kind == HookEventTag::FormTrigger {
@@ -160,7 +157,7 @@ fn build_entries(
     }
 
     let wait_args = if event.kind == HookEventTag::Stop { WAIT_WORKERS } else { &[] };
-    let mut hook = want.hook_command(wait_args, event.judges_calls()).map(|command| {
+    let mut hook = want.hook_command(wait_args).map(|command| {
         if grouped {
             json!({"type": "command", "command": command, "timeout": event.timeout})
         } else {
@@ -170,14 +167,7 @@ fn build_entries(
     if let Some((hook, label)) = hook.as_mut().zip(harness.row().hooks.label) {
         hook["name"] = label.into();
     }
-    if let Some(hook) = &mut hook
-        && event.judges_calls()
-        && harness.row().hooks.has_on_failure
-    {
-        hook["onFailure"] = "block".into();
-    }
-    let command =
-        if want.wake && event.waits { want.hook_command(&["--wait"], false) } else { None };
+    let command = if want.wake && event.waits { want.hook_command(&["--wait"]) } else { None };
     let waiter_entry = command.map(|command| {
         json!({
             "type": "command", "command": command, "asyncRewake": true, "timeout": WEEK,
@@ -189,7 +179,7 @@ fn build_entries(
 }
 
 /// The JSON members that must match for an existing hook to be kept.
-const KEPT: [&str; 4] = ["command", "name", "onFailure", "rewakeSummary"];
+const KEPT: [&str; 3] = ["command", "name", "rewakeSummary"];
 /// The last arguments of a stop hook's command.
 const WAIT_WORKERS: &[&str] = &["--wait-workers", "600"];
 /// The timeout in Claude Code for the command that waits for mail, in seconds.

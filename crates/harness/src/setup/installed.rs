@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 
 use crate::settings::{GeneratedSetupFile, SettingsFileFormat, SetupScope, UserSettingsDirs};
-use crate::shell::{HookShell, KEEPS_REFUSAL};
+use crate::shell::HookShell;
 use crate::table::{Harness, HookEventTag};
 use serde_json::Value;
 
@@ -36,8 +36,6 @@ pub struct InstalledHarnessSetup {
     pub has_hooks: bool,
     /// Whether something differs from what this version writes.
     pub is_outdated: bool,
-    /// Whether the reason is that a guarded call runs when its hook is killed.
-    pub fails_open: bool,
     /// Whether a hook or a generated file shows that it was set up with `--allow`.
     pub(super) allows: bool,
     /// Whether it was set up with `--wake`.
@@ -128,15 +126,6 @@ impl InstalledHarnessSetup {
         self.hooks.first().map(|(_, hook)| hook.program.as_str())
     }
 
-    /// Returns the setup as a harness reads it that does not know `onFailure`.
-    #[must_use]
-    pub fn without_on_failure(mut self) -> Self {
-        for entry in self.hooks.iter_mut().filter_map(|(_, hook)| hook.entry.as_object_mut()) {
-            entry.remove("onFailure");
-        }
-        self
-    }
-
     fn add_settings_file(
         &mut self,
         harness: Harness,
@@ -209,6 +198,10 @@ impl InstalledHarnessSetup {
         let mut lacks_event = false;
         for event in harness.row().hooks.events {
             let installed_hooks = hooks::find(text, harness, event)?;
+            if event.kind == HookEventTag::Retired {
+                self.is_outdated |= !installed_hooks.is_empty();
+                continue;
+            }
             if event.serves_form() {
                 self.lacks_form_hooks |= installed_hooks.is_empty();
                 continue;
@@ -224,20 +217,14 @@ impl InstalledHarnessSetup {
                 event.waits && !installed_hooks.iter().any(|hook| has_option(hook, "--wait"));
             self.is_outdated |=
                 installed_hooks.iter().any(|hook| HookShell::strip_guard(&hook.command).is_none());
-            self.is_outdated |= event.judges_calls()
-                && harness.row().hooks.uses_login_shell
-                && installed_hooks.iter().any(|hook| !hook.command.contains(KEEPS_REFUSAL));
-            self.fails_open |= event.judges_calls()
-                && installed_hooks.iter().any(|hook| !hook.blocks_on_failure(harness));
             self.allows |= installed_hooks.iter().any(|hook| has_option(hook, "--allow"));
             self.wakes |= installed_hooks.iter().any(|hook| has_option(hook, "--wake"));
             self.programs.extend(installed_hooks.iter().map(|hook| hook.program.clone()));
             self.hooks.extend(installed_hooks.into_iter().map(|hook| (event.name, hook)));
         }
         self.has_hooks = !self.hooks.is_empty();
-        self.is_outdated |= self.fails_open
-            || (self.has_hooks && lacks_event)
-            || (self.wakes && self.lacks_form_hooks);
+        self.is_outdated |=
+            (self.has_hooks && lacks_event) || (self.wakes && self.lacks_form_hooks);
         Ok(())
     }
 }

@@ -247,8 +247,8 @@ fn each_harness_finds_the_server_in_its_own_form() {
         for event in ["SessionStart", "UserPromptSubmit", "PostToolUse"] {
             let command =
                 format!("[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook {word}");
-            let hook = json!([{"hooks": [{"type": "command", "command": command, "timeout": 5}]}]);
-            assert_eq!(hooks[event], hook);
+            let hook = json!([{"type": "command", "command": command, "timeout": 5}]);
+            assert_eq!(hooks[event][0]["hooks"], hook);
         }
     }
 
@@ -259,7 +259,7 @@ fn each_harness_finds_the_server_in_its_own_form() {
     for event in ["SessionStart", "BeforeAgent", "BeforeModel", "AfterTool"] {
         assert_eq!(hooks[event], hook);
     }
-    assert_eq!(hooks["BeforeTool"][0]["matcher"], ".*");
+    assert!(hooks["BeforeTool"][0]["matcher"].as_str().unwrap().contains("write_file|"));
 
     let hook = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor", "timeout": 5}]);
     let stop = json!([{"command": "[ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook cursor --wait-workers 600", "timeout": 630}]);
@@ -268,6 +268,21 @@ fn each_harness_finds_the_server_in_its_own_form() {
         "postToolUseFailure": hook, "stop": stop,
     });
     assert_eq!(user(".cursor/hooks.json"), json!({"version": 1, "hooks": hooks}));
+}
+
+#[test]
+fn setup_replaces_the_hooks_of_the_guard() {
+    let machine = SetupPlanFixture::new();
+    let path = &machine.targets(Harness::Qwen)[0];
+    let command =
+        "( [ -x /usr/bin/messaging ] || exit 0; exec /usr/bin/messaging hook qwen ) || exit 2";
+    let hooks = json!([{"matcher": ".*", "hooks": [{"type": "command", "command": command}]}]);
+    machine
+        .write(path, &json!({"hooks": {"PreToolUse": hooks, "PostToolBatch": hooks}}).to_string());
+
+    machine.set_up(Harness::Qwen, &want(Harness::Qwen));
+    let text = fs::read_to_string(path).unwrap();
+    assert!(text.contains("run_shell_command|") && !text.contains("exit 2"), "{text}");
 }
 
 #[test]

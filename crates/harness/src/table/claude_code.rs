@@ -19,8 +19,8 @@ use serde_json::{Value, json};
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, EVERY_TOOL, EmbeddedHarnessSupport, FileMentionHandling, HarnessHookSpec,
-    HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS, PERMISSION_SECONDS, STOP_SECONDS,
+    BEFORE_TOOL_SECONDS, DefaultHarnessFlags, EmbeddedHarnessSupport, FileMentionHandling,
+    HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, PERMISSION_SECONDS, STOP_SECONDS,
     WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
@@ -41,6 +41,9 @@ const SESSION: &str = "CLAUDE_CODE_SESSION_ID";
 /// The variables with the address of a process's inbox, and with the token for its children.
 const INBOX: &str = "CLAUDE_CODE_MESSAGING_SOCKET";
 const TOKEN: &str = "CLAUDE_CODE_MESSAGING_TOKEN";
+
+/// The tools that edit files or run commands, and ours. Any other call runs only the hook of its batch.
+const WATCHED_TOOLS: &str = "^(Write|Edit|MultiEdit|NotebookEdit|Bash|PowerShell|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "claude-code",
@@ -70,11 +73,12 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             // A waiter started here survives Esc. One started from `Stop` would count towards
             // Claude Code's limit of eight blocked stops in a row.
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5).with_waiter(),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS)
-                .with_matcher(EVERY_TOOL),
-            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
-            HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
-            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, JUDGE_SECONDS),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS)
+                .with_matcher(WATCHED_TOOLS),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5).with_matcher(WATCHED_TOOLS),
+            HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5)
+                .with_matcher(WATCHED_TOOLS),
+            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 5),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5).with_matcher(IDLE),
@@ -101,20 +105,12 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             Some(["/bin/sh", "-c", &format!("{prefix} true")].map(str::to_owned))
         },
         script_variable: Some(SHELL_PREFIX),
-        checks_every_call: true,
-        has_on_failure: true,
         edit_tools: &["Write", "Edit", "MultiEdit", "NotebookEdit"],
         shell_tools: &["Bash", "PowerShell"],
         refine: refine_hook_event,
         // With a `decision`, the window would report a problem.
         hold: |text, _| json!({"hookSpecificOutput": {"hookEventName": "Stop", "additionalContext": text}}),
         ask: Some(super::ask_before_tool),
-        skip_prompt: Some(
-            || json!({"hookSpecificOutput": {"hookEventName": "PreToolUse", "permissionDecision": "allow"}}),
-        ),
-        git_advice: Some(
-            "Put a space between a git option and its number, as in `git grep -A 3` or `git log -n 1`, and leave out `git -C` and `--no-pager` where you can.",
-        ),
         question_for: settings::spawn_question,
         // Claude Code ignores the ninth consecutive attempt to continue a turn if no tool was
         // called in between.

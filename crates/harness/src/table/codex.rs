@@ -15,8 +15,8 @@ use serde_json::json;
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS,
-    PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
+    BEFORE_TOOL_SECONDS, DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec,
+    HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::note;
 use crate::settings::{
@@ -25,9 +25,10 @@ use crate::settings::{
 };
 use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
-pub use sandbox::has_live_web_search;
-
 const FOLDER: &str = "CODEX_HOME";
+
+/// The tools that edit files or run commands, and ours.
+const WATCHED_TOOLS: &str = "^(apply_patch|Bash|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "codex",
@@ -59,7 +60,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             // Codex warns if the timeout of these two events exceeds three seconds.
             HookEventSpec::new("Interrupt", HookEventTag::Interrupt, 3),
             HookEventSpec::new("SessionEnd", HookEventTag::End, 3),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS)
+                .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("PermissionRequest", HookEventTag::Permission, PERMISSION_SECONDS),
         ],
         block_prompt: Some(|reason| json!({"decision": "block", "reason": reason})),
@@ -68,8 +70,6 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             Some([&crate::shell_probe::login_shell(variables)?, "-c", "true"].map(str::to_owned))
         },
         uses_login_shell: cfg!(unix),
-        checks_every_call: true,
-        has_on_failure: true,
         edit_tools: &["apply_patch"],
         shell_tools: &["Bash"],
         dialog: Dialog::Afterwards,

@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 
 use super::sibling_worktree::SiblingWorktreeRules;
 use super::{
-    DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag, JUDGE_SECONDS,
-    STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext,
+    BEFORE_TOOL_SECONDS, DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec,
+    HookEventTag, STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext,
 };
 use crate::approval::{TOOLS, WORKER_TOOLS};
 use crate::input::{HookEvent, HookEventKind};
@@ -32,6 +32,9 @@ const FOLDER: &str = "COPILOT_HOME";
 const SESSION: &str = "COPILOT_AGENT_SESSION_ID";
 /// The longest time from a typed `/clear` to the start of the new conversation's server.
 const CLEARED_WITHIN: Duration = Duration::from_secs(60);
+
+/// The tools that edit files or run commands, and ours.
+const WATCHED_TOOLS: &str = "^(Write|Edit|Bash|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "copilot",
@@ -62,7 +65,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         events: &[
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5),
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS)
+                .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS),
@@ -88,7 +92,6 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         },
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         silent_end: Some(events::detect_turn_end),
-        continues_turn: |event, _| events::continues_turn(event),
         ..HarnessHookSpec::NONE
     },
     wake: Some(WakeMethod::Extension { is_forked: true }),
@@ -211,7 +214,6 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
             event.answer =
                 stop.and_then(|(stop, path)| events::wait_for_answer(path, &stop.timestamp));
         }
-        HookEventKind::Tool { .. } => event.background.extend(running_shell_id(input)),
         HookEventKind::Permission { .. } => {
             let CopilotNotification { notification_type, message } =
                 serde_json::from_slice(input).ok()?;
@@ -226,10 +228,4 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
         _ => {}
     }
     Some(event)
-}
-
-/// Returns the id of a command that outlasts its call. Only the end of the result's text says so.
-fn running_shell_id(input: &[u8]) -> Option<String> {
-    let (_, rest) = str::from_utf8(input).ok()?.rsplit_once("<command with shellId: ")?;
-    Some(rest.split_once(' ')?.0.to_owned())
 }

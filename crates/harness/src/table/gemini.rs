@@ -10,7 +10,6 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::b64;
 use messaging_ipc::scalars::Str;
-use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -21,8 +20,8 @@ use super::sibling_worktree::{
     self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules,
 };
 use super::{
-    DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
-    JUDGE_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
+    BEFORE_TOOL_SECONDS, DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec,
+    HookEventTag, STOP_SECONDS, WakeMethod, WorkerCommand,
 };
 use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
@@ -36,6 +35,9 @@ use crate::version::{HarnessVersion, SupportedHarnessVersions};
 
 /// The variable that replaces the user's home folder, in which Gemini CLI looks for `.gemini`.
 const HOME: &str = "GEMINI_CLI_HOME";
+
+/// The tools that edit files, run commands or start a subagent, and ours.
+const WATCHED_TOOLS: &str = "^(write_file|replace|run_shell_command|invoke_agent|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "gemini",
@@ -64,8 +66,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
             HookEventSpec::new("BeforeAgent", HookEventTag::Prompt, 5_000),
             HookEventSpec::new("BeforeModel", HookEventTag::BeforeModel, 5_000),
-            HookEventSpec::new("BeforeTool", HookEventTag::BeforeTool, JUDGE_SECONDS * 1_000)
-                .with_matcher(EVERY_TOOL),
+            HookEventSpec::new("BeforeTool", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS * 1_000)
+                .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("AfterTool", HookEventTag::Tool, 5_000),
             HookEventSpec::new("AfterAgent", HookEventTag::Stop, STOP_SECONDS * 1_000),
             HookEventSpec::new("Notification", HookEventTag::Permission, 5_000),
@@ -77,12 +79,10 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ask_needs_window: true,
         deny: |reason| json!({"decision": "deny", "reason": reason}),
         edit_tools: &["write_file", "replace"],
-        shell_folder: Some("dir_path"),
         shell_tools: &["run_shell_command"],
         start_joins_prompt: true,
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
         silent_end: Some(detect_interruption),
-        continues_turn,
         ..HarnessHookSpec::NONE
     },
     wake: Some(WakeMethod::Background),
@@ -231,41 +231,18 @@ fn detect_interruption(_: &LoadedSessionFile, turn: &AgentTurnState) -> Option<U
 
 /// Returns the error that is the transcript's last message. A failed turn ends with an ordinary `AfterAgent`.
 fn last_error(transcript: &Path) -> Option<String> {
-    let last = last_message(transcript, &["user", "gemini", "error"])?;
+    let tail = read_transcript_tail(transcript, 0)?;
+    let mut messages =
+        tail.lines().rev().filter_map(|line| serde_json::from_str::<GeminiMessage>(line).ok());
+    let last =
+        messages.find(|message| ["user", "gemini", "error"].contains(&message.r#type.as_str()))?;
     if last.r#type == "error" { last.content.as_str().map(str::to_owned) } else { None }
-}
-
-/// Whether a stop hook has just blocked the end of the turn. Only a window records that, and a
-/// headless run has no second prompt.
-fn continues_turn(event: &HookEvent, guarded_host: Option<ProcessIdentity>) -> bool {
-    let is_single_run = |host: ProcessIdentity| {
-        (ROW.hooks.is_headless)(host) && !host.has_argument(&["--acp", "--experimental-acp"])
-    };
-    let last = event
-        .transcript
-        .as_deref()
-        .and_then(|path| last_message(path, &["user", "gemini", "warning"]));
-    let is_block = |message: GeminiMessage| {
-        message.r#type == "warning"
-            && message
-                .content
-                .as_str()
-                .is_some_and(|text| text.starts_with("Agent execution blocked"))
-    };
-    last.is_some_and(is_block) || guarded_host.is_some_and(is_single_run)
 }
 
 #[derive(Deserialize)]
 struct GeminiMessage {
     r#type: String,
     content: Value,
-}
-
-fn last_message(transcript: &Path, types: &[&str]) -> Option<GeminiMessage> {
-    let tail = read_transcript_tail(transcript, 0)?;
-    let mut messages =
-        tail.lines().rev().filter_map(|line| serde_json::from_str::<GeminiMessage>(line).ok());
-    messages.find(|message| types.contains(&message.r#type.as_str()))
 }
 
 /// Reads the end of a transcript, but nothing before `from`.

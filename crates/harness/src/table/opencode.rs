@@ -66,7 +66,6 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         refine: refine_hook_event,
         shares_server: true,
         edit_tools: &["write", "edit", "apply_patch", "patch"],
-        shell_folder: Some("workdir"),
         shell_tools: &["bash", "shell"],
         ..HarnessHookSpec::NONE
     },

@@ -7,18 +7,17 @@ use messaging_core::{b64, random};
 use messaging_ipc::params::activity::Dialog;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 use serde_json::json;
 
 use super::sibling_worktree::{
     self, FolderTrustOverride, SiblingWorktreeLaunch, SiblingWorktreeRules,
 };
 use super::{
-    DefaultHarnessFlags, EVERY_TOOL, HarnessHookSpec, HarnessSpec, HookEventSpec, HookEventTag,
-    JUDGE_SECONDS, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand,
-    WorkerLaunchContext, claude_code,
+    BEFORE_TOOL_SECONDS, DefaultHarnessFlags, HarnessHookSpec, HarnessSpec, HookEventSpec,
+    HookEventTag, PERMISSION_SECONDS, STOP_SECONDS, WakeMethod, WorkerCommand, WorkerLaunchContext,
+    claude_code,
 };
-use crate::input::{HookEvent, HookEventKind, UNANNOUNCED_COMMAND};
+use crate::input::{HookEvent, HookEventKind};
 use crate::settings::{
     HarnessSettingsFile, ManagedSettingsFile, SettingsFileFormat, SetupScope, UserSettingsDirs,
 };
@@ -30,8 +29,9 @@ const INBOX: &str = "QWEN_CODE_MESSAGING_SOCKET";
 const TOKEN: &str = "QWEN_CODE_MESSAGING_TOKEN";
 /// The notification that follows every turn, also one that Esc ended.
 const IDLE: &str = "idle_prompt";
-/// What the result of a command says after the person's Ctrl+B.
-const PROMOTED: &str = "promoted to background as ";
+
+/// The tools that edit files or run commands, and ours.
+const WATCHED_TOOLS: &str = "^(write_file|edit|run_shell_command|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "qwen",
@@ -59,11 +59,11 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         events: &[
             HookEventSpec::new("SessionStart", HookEventTag::Start, 5_000),
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5_000),
-            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, JUDGE_SECONDS * 1_000)
-                .with_matcher(EVERY_TOOL),
+            HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS * 1_000)
+                .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5_000),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5_000),
-            HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 15_000),
+            HookEventSpec::new("PostToolBatch", HookEventTag::Retired, 0),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS * 1_000),
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5_000),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5_000).with_matcher(IDLE),
@@ -79,7 +79,6 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         prompts_first: true,
         dialog: Dialog::Afterwards,
         edit_tools: &["write_file", "edit"],
-        shell_folder: Some("directory"),
         shell_tools: &["run_shell_command"],
         // Qwen Code ends a turn that hooks have continued eight times in a row.
         may_ignore_hold: true,
@@ -152,17 +151,12 @@ fn deny_settings_arguments(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<Stri
     Ok(patterns.iter().map(|pattern| format!("--exclude-tools=Edit(./{pattern})")).collect())
 }
 
-/// Marks the empty prompt that precedes each later request of a turn, the prompts that need
-/// more than yes or no, and a command that goes on in the background.
+/// Marks the empty prompt that precedes each later request of a turn, and the prompts that need
+/// more than yes or no.
 fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
     struct QwenNotification {
         notification_type: String,
-    }
-    #[derive(Deserialize)]
-    struct QwenSubmission {
-        #[serde(rename = "submitted_prompt")]
-        _prompt: IgnoredAny,
     }
     // A turn's id is missing from some of its events, and is reused after a held stop.
     event.turn = None;
@@ -171,18 +165,8 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
         (HookEventKind::Prompt(text), _) if text.is_empty() => {
             event.kind = HookEventKind::BeforeModel
         }
-        (HookEventKind::Batch { .. }, _) => event.takes_text = false,
-        (HookEventKind::Prompt(_), _) => {
-            event.is_unsubmitted = serde_json::from_slice::<QwenSubmission>(input).is_err();
-        }
         (HookEventKind::Permission { can_answer }, Some(call)) => {
             *can_answer = !["ask_user_question", "exit_plan_mode"].contains(&call.tool.as_str());
-        }
-        (HookEventKind::Tool { .. }, Some(call))
-            if call.tool.as_str() == "run_shell_command"
-                && String::from_utf8_lossy(input).contains(PROMOTED) =>
-        {
-            event.background.push(UNANNOUNCED_COMMAND.to_owned());
         }
         _ => {}
     }

@@ -24,12 +24,6 @@ pub fn path(place: &Place, task: &Ulid) -> Option<PathBuf> {
     Some(folder::state_dir(place)?.join("logs").join(format!("{task}.log")))
 }
 
-/// Returns the path of the plain output that followed a guarded turn's start. Only the person is shown it.
-#[must_use]
-pub fn guarded_path(place: &Place, task: &Ulid) -> Option<PathBuf> {
-    Some(path(place, task)?.with_extension("guarded"))
-}
-
 /// Deletes the logs whose last line is older than 30 days.
 pub fn remove_old(place: &Place) {
     let logs = folder::state_dir(place)
@@ -45,7 +39,7 @@ pub fn remove_old(place: &Place) {
     }
 }
 
-/// Whether a file has the name of a task's log.
+/// Whether a file has the name of a task's log. Versions before 0.8.0 kept a second one.
 fn is_log(path: &std::path::Path) -> bool {
     let parts = path.file_name().and_then(|name| name.to_str()?.split_once('.'));
     parts.is_some_and(|(task, end)| matches!(end, "log" | "guarded") && Ulid::parse(task).is_ok())
@@ -78,11 +72,6 @@ impl WorkerLogWriter {
             folder::open(&path, true)
         };
         Self { file: create(), ..Self::default() }
-    }
-
-    /// Creates a file beside a log.
-    pub(crate) fn create_at(path: &std::path::Path) -> Self {
-        Self { file: folder::open(path, true), ..Self::default() }
     }
 
     /// Adds bytes. Only whole lines are written.

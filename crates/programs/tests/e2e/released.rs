@@ -310,40 +310,28 @@ fn a_push_of_2d18ae39_still_counts_and_its_check_is_out_of_date() {
 }
 
 #[test]
-fn a_guard_of_2d18ae39_still_stops_a_forbidden_call() {
-    check_guard("2d18ae39/guard");
-}
+fn a_guard_of_an_earlier_version_denies_calls_until_the_persons_prompt() {
+    for recording in ["2d18ae39/guard", "c68df36a/guard", "37716577/exposure", "8e39a492/guard"] {
+        let old = RestoredHomeFixture::of(recording);
+        let bob = old.machine();
+        let hook =
+            |event: &Value| bob.fed(event.to_string().as_bytes(), &["hook", "claude-code"]).stdout;
+        let call = old.json("call.json");
+        let prompt = |text: &str| {
+            hook(
+                &json!({"session_id": call["session_id"], "hook_event_name": "UserPromptSubmit", "prompt": text}),
+            )
+        };
 
-#[test]
-fn a_guard_of_c68df36a_still_stops_a_forbidden_call() {
-    check_guard("c68df36a/guard");
-}
+        let mut other_call = call.clone();
+        other_call["session_id"] = json!("another-conversation");
+        assert_eq!(hook(&other_call), "");
 
-#[test]
-fn a_guard_of_8e39a492_still_stops_a_forbidden_call() {
-    check_guard("8e39a492/guard");
-}
+        prompt("Messaging: you have news. If none is shown, call messaging_inbox.");
+        let output: Value = serde_json::from_str(&hook(&call)).unwrap();
+        assert_eq!(output["hookSpecificOutput"]["permissionDecision"], "deny", "{recording}");
 
-#[test]
-fn an_exposed_conversation_of_37716577_still_cannot_answer() {
-    let old = RestoredHomeFixture::of("37716577/exposure");
-    let call = old.json("call.json").to_string();
-
-    let output = old.machine().fed(call.as_bytes(), &["hook", "claude-code"]).stdout;
-    assert!(output.contains("may hold text from a private file"), "{output}");
-}
-
-fn check_guard(recording: &str) {
-    let old = RestoredHomeFixture::of(recording);
-    let bob = old.machine();
-    let hook =
-        |event: &Value| bob.fed(event.to_string().as_bytes(), &["hook", "claude-code"]).stdout;
-    let mut call = old.json("call.json");
-
-    let output: Value = serde_json::from_str(&hook(&call)).unwrap();
-    let decision = output["hookSpecificOutput"]["permissionDecision"].as_str();
-    assert!(matches!(decision, Some("deny" | "ask")), "{output}");
-
-    call["session_id"] = json!("another-conversation");
-    assert_eq!(hook(&call), "");
+        prompt("Go on with my own work.");
+        assert_eq!(hook(&call), "", "{recording}");
+    }
 }

@@ -1,11 +1,11 @@
 //! Plays the agent's window: its MCP server, and its hooks with their real schedule.
 
 use messaging_daemon_engine::{ClientProcessAncestry, ProcessId, SocketTier};
-use messaging_harness::guard::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
 use messaging_ipc::latest::{GuardedSender, NewsPage};
 use serde_json::{Value, json};
 
 use super::oracle::{Access, Reason};
+use super::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
 use super::{DESK, SETTLE_MS, Story, marker};
 use crate::world::SimClientId;
 

@@ -3,7 +3,6 @@
 
 use super::*;
 use messaging_core::ids::PersonId;
-use messaging_ipc::latest::GuardedSender;
 
 /// Sets an item's id and owner from `n`. Even numbers belong to Bob and odd numbers to Carol.
 /// Numbers below 1,000 are received mail, those from 1,000 are tasks, and those from 2,000 are sent
@@ -72,13 +71,7 @@ pub(super) fn shared() -> ToolsUnderTest {
 fn guarded(tools: &ToolsUnderTest, tool: &str, arguments: Value) -> Result<Value, Code> {
     let bob = PersonId::parse("bob").unwrap();
     let tool = format!("messaging_{tool}");
-    let answer = wait(tools.call_guarded(
-        &GuardedSender::new(bob.clone(), None),
-        &tool,
-        arguments,
-        &json!(1),
-    ))
-    .unwrap();
+    let answer = wait(tools.call_guarded(&bob, &tool, arguments, &json!(1))).unwrap();
     assert_eq!(answer.news, None);
     results::assert_fits_schema(&tool, &answer);
     answer.result.map_err(|error| error.code)

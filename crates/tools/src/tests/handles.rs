@@ -92,13 +92,7 @@ fn a_query_finds_colleagues_and_in_a_guarded_turn_only_the_peer() {
     let bobby = &found["persons"][1];
     assert_eq!((&bobby["handle"], &bobby["can"]["ask"]), (&json!("bobby"), &json!("request")));
     let bob = PersonId::parse(&id("b")).unwrap();
-    let guarded = wait(tools.call_guarded(
-        &messaging_ipc::latest::GuardedSender::new(bob, None),
-        "messaging_contacts",
-        query,
-        &json!(1),
-    ))
-    .unwrap();
+    let guarded = wait(tools.call_guarded(&bob, "messaging_contacts", query, &json!(1))).unwrap();
     assert_eq!(guarded.result.unwrap()["persons"].as_array().unwrap().len(), 1);
 }
 
@@ -114,7 +108,7 @@ fn a_query_matches_a_random_id_only_from_its_start() {
 #[test]
 fn a_guarded_turn_is_not_told_whether_another_address_exists() {
     let tools = directory(true);
-    let bob = messaging_ipc::latest::GuardedSender::new(PersonId::parse(&id("b")).unwrap(), None);
+    let bob = PersonId::parse(&id("b")).unwrap();
     for to in ["bobby/api", "bobby@acme.example/api", "nobody@acme.example/api"] {
         let mail = json!({"to": to, "text": "hi"});
         let sent = wait(tools.call_guarded(&bob, "messaging_send", mail, &json!(1))).unwrap();

@@ -29,7 +29,6 @@ Each line has its process's `pid`, and no prompt, message or argument. Any other
 |---|---|
 | `hook.started` | the `harness`, and its event's `name` |
 | `hook.ignored`, `hook.no_session` | the `cause`: what is wrong with the input, or why no agent was found |
-| `hook.guarded` | none: the guard decided this call |
 | `hook.ended` | the `outcome`, and the duration in `ms` |
 | `step.failed` | the `step` that a hook or a waiter gave up, such as waking the agent, and the `cause` in a file, socket or process |
 | `daemon.unreachable` | the `cause` |

@@ -229,7 +229,6 @@ impl<'a> TaskListFollower<'a> {
         event: &Event,
     ) -> Result<(), TaskFollowEnd> {
         let Event::Task { task, update, .. } = event else { return Ok(()) };
-        link.release_task(task.id).await?;
         let shown = self.shown.get(&(task.id, task.role));
         let listed_state = shown.filter(|shown| shown.listed);
         if listed_state.is_some_and(|shown| shown.includes_change(task.updated_at, &task.status))

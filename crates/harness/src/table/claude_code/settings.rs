@@ -88,18 +88,6 @@ fn gives_auto_mode(places: &UserSettingsDirs, cwd: &Path) -> bool {
     })
 }
 
-/// Whether the settings that apply in a folder turn all hooks off.
-pub(crate) fn are_hooks_disabled(folder: Option<&Path>) -> bool {
-    let places = UserSettingsDirs::of_this_process();
-    let folder = folder.unwrap_or(Path::new(""));
-    [folder.to_owned(), project_root(folder)].iter().any(|project| {
-        let mut values = settings_paths(&places, project)
-            .into_iter()
-            .filter_map(|file| get(&read_or_empty(&file), &["disableAllHooks"]).as_bool());
-        values.next_back() == Some(true)
-    })
-}
-
 /// Whether the person has told Claude Code not to use this key.
 #[must_use]
 pub fn is_api_key_declined(places: &UserSettingsDirs, key: &str) -> bool {

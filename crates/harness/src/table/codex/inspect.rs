@@ -2,7 +2,7 @@
 //! lack.
 //! Spec: §11 "After-tool delivery"
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -29,10 +29,6 @@ struct CodexTranscriptPayload {
     r#type: Option<String>,
     source: Option<serde_json::Value>,
     error: Option<serde_json::Value>,
-    output: Option<serde_json::Value>,
-    name: Option<String>,
-    call_id: Option<String>,
-    arguments: Option<serde_json::Value>,
 }
 
 fn read_transcript_lines(
@@ -54,52 +50,6 @@ pub(crate) fn was_model_called_since(transcript: &Path, length: u64) -> bool {
     let mut kinds =
         items.filter(|line| line.r#type == "response_item").filter_map(|line| line.payload.r#type);
     kinds.any(|kind| kind.ends_with("_call_output")) && kinds.any(|kind| kind.ends_with("_call"))
-}
-
-/// Whether every script that has returned since the transcript was `length` bytes long has also ended.
-pub(crate) fn have_scripts_ended(transcript: &Path, length: u64) -> bool {
-    let added_bytes = transcript.metadata().ok().and_then(|found| found.len().checked_sub(length));
-    let (Some(..=SCAN_BYTES), Some(lines)) =
-        (added_bytes, read_transcript_lines(transcript, length))
-    else {
-        return false;
-    };
-
-    let mut running_scripts = BTreeSet::new();
-    let mut awaited_cells = BTreeMap::new();
-    for CodexTranscriptLine { payload, .. } in lines {
-        let output = payload.output.unwrap_or_default();
-        let text = output.as_str().or(output[0]["text"].as_str()).unwrap_or_default();
-        let status = text.lines().next().unwrap_or_default();
-        let has_ended =
-            ["Script completed", "Script failed", "Script terminated"].contains(&status);
-
-        match payload.r#type.as_deref() {
-            // An unknown status names no cell, and so never ends.
-            Some("custom_tool_call_output") if !has_ended => {
-                running_scripts
-                    .insert(status.strip_prefix("Script running with cell ID ").map(str::to_owned));
-            }
-            Some("function_call") if payload.name.as_deref() == Some("wait") => {
-                awaited_cells.extend(payload.call_id.zip(payload.arguments.and_then(awaited_cell)));
-            }
-            Some("function_call_output") if has_ended => {
-                if let Some(cell) = payload.call_id.and_then(|id| awaited_cells.remove(&id)) {
-                    running_scripts.remove(&Some(cell));
-                }
-            }
-            _ => {}
-        }
-    }
-    running_scripts.is_empty()
-}
-
-fn awaited_cell(arguments: serde_json::Value) -> Option<String> {
-    #[derive(Deserialize)]
-    struct CodexWaitArguments {
-        cell_id: String,
-    }
-    Some(serde_json::from_str::<CodexWaitArguments>(arguments.as_str()?).ok()?.cell_id)
 }
 
 /// Returns the error that has ended the running turn. Codex runs no hook for it.

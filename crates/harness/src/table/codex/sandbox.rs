@@ -85,19 +85,6 @@ pub(super) fn is_off(run: &WorkerLaunchContext<'_>) -> bool {
         == CodexSandboxMode::Off
 }
 
-/// Whether Codex's hosted web search fetches live pages in a folder. Full access makes that the default.
-#[must_use]
-pub fn has_live_web_search(places: &UserSettingsDirs, cwd: &Path) -> bool {
-    let settings = CodexConfigLayers::read(places, cwd, &[]);
-    let legacy_flag = get(&settings.layers, &["features", "web_search_request"]);
-    match get(&settings.layers, &["web_search"]).and_then(Item::as_str) {
-        Some("live" | "indexed") => true,
-        Some("disabled") => false,
-        None if legacy_flag.and_then(Item::as_bool) == Some(true) => true,
-        _ => settings.base_sandbox_mode(false) == CodexSandboxMode::Off,
-    }
-}
-
 /// The layers of Codex's configuration. A later one wins.
 struct CodexConfigLayers {
     layers: Vec<DocumentMut>,

@@ -12,7 +12,6 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 
-use crate::input::{HookEvent, HookEventKind};
 use crate::session_file::LoadedSessionFile;
 use crate::tool_input::ToolInput;
 use crate::transcript::{ToolCallOutcome, WorkerTranscript};
@@ -45,8 +44,6 @@ enum CopilotEvent {
     CallEnd { tool_call_id: String, success: bool, error: Option<CopilotError> },
     #[serde(rename = "hook.start")]
     HookStart { hook_type: String, input: CopilotHookInput },
-    #[serde(rename = "hook.end")]
-    HookEnd { output: CopilotHookOutput },
     #[serde(rename = "session.error")]
     Error { message: String },
     #[serde(rename = "abort", alias = "session.usage_checkpoint")]
@@ -57,12 +54,6 @@ enum CopilotEvent {
 struct CopilotHookInput {
     /// Milliseconds since 1970.
     timestamp: u64,
-}
-
-#[derive(Deserialize)]
-struct CopilotHookOutput {
-    /// Why a stop hook has continued the turn.
-    reason: String,
 }
 
 #[derive(Deserialize)]
@@ -129,26 +120,6 @@ pub(super) fn wait_for_answer(path: &Path, time: &str) -> Option<String> {
         CopilotEvent::Message { content } => Some(content),
         _ => None,
     })
-}
-
-/// Whether a prompt is the reason that a stop hook has given since the model's last request. If the
-/// transcript is too late to tell, it may be.
-pub(super) fn continues_turn(event: &HookEvent) -> bool {
-    let (HookEventKind::Prompt(prompt), Some(path)) = (&event.kind, &event.transcript) else {
-        return false;
-    };
-    let mut events = Vec::new();
-    let has_prompt = || {
-        events = read_recent_events(path);
-        events.truncate(
-            events.iter().take_while(|event| !matches!(event, CopilotEvent::Request {})).count(),
-        );
-        events.iter().any(|event| matches!(event, CopilotEvent::HookStart { hook_type, .. } if hook_type == "userPromptSubmitted"))
-    };
-    let is_late = path.is_file() && !group::wait_until(2 * FLUSH, has_prompt);
-
-    let is_stop_reason = |event: &CopilotEvent| matches!(event, CopilotEvent::HookEnd { output } if !output.reason.is_empty() && prompt.contains(output.reason.trim()));
-    is_late || events.iter().any(is_stop_reason)
 }
 
 /// Says how a turn ended, once the transcript has come to rest after our last hook.

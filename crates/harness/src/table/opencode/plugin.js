@@ -993,14 +993,8 @@ class Conversation {
    */
   async #run(hook, event, fields) {
     const input = { session_id: this.id, cwd: this.#directory, hook_event_name: event, guarded_peer: this.guardedPeer, ...fields }
-    let isMissing = false
-    hook.on("error", (error) => (isMissing = "code" in error && error.code === "ENOENT"))
     const output = await answer(hook, input)
     this.#watch(this.id)
-    // The turn may be guarded, so only a program that is gone lets a call pass unchecked.
-    if (event === "PreToolUse" && hook.exitCode !== 0 && !isMissing) {
-      throw new Error("The messaging hook failed. If it fails again, ask your person to run messaging doctor.")
-    }
     return output
   }
 

@@ -13,12 +13,6 @@ import { createInterface } from "node:readline"
 const OPTIONS = {"allow":false,"hook":["messaging","hook","pi","--pointers"],"server":["messaging-mcp","--agent","pi","--compact"],"wake":false}
 
 const HOOK_TIMEOUT_MS = 5_000
-const HOOK_FAILED = {
-  hookSpecificOutput: {
-    permissionDecision: "deny",
-    permissionDecisionReason: "The messaging hook failed. If it fails again, ask your person to run messaging doctor.",
-  },
-}
 const WAIT_WORKERS_S = 600
 const SPAWN = "mcp__messaging__messaging_spawn"
 /** Names the copy of this file that is in use, when both the user and the project have one. */
@@ -148,11 +142,7 @@ function report(ctx, name, details) {
   const options = { timeout: isStop ? 0 : HOOK_TIMEOUT_MS, killSignal: /** @type {const} */ ("SIGKILL"), signal: isStop ? ctx.signal : undefined, windowsHide: true }
   const event = { session_id: ctx.sessionManager.getSessionId(), cwd: ctx.cwd, hook_event_name: name, ...details }
   return new Promise((resolve) => {
-    const child = execFile(program, words, options, (error, output) => {
-      // The turn may be guarded, so only a program that is gone lets a call pass unchecked.
-      if (error) resolve(name === "PreToolUse" && error.code !== "ENOENT" ? HOOK_FAILED : undefined)
-      else resolve(output ? JSON.parse(output) : undefined)
-    })
+    const child = execFile(program, words, options, (error, output) => resolve(!error && output ? JSON.parse(output) : undefined))
     child.stdin?.on("error", () => {}).end(JSON.stringify(event))
   })
 }

@@ -120,19 +120,3 @@ fn a_diff_in_an_agents_shell_applies_exactly_or_not_at_all() {
         assert_eq!(ran.stderr.contains("not a patch to apply"), !applies, "{ran:?}");
     }
 }
-
-#[test]
-fn a_leads_log_lacks_the_output_of_a_guarded_turn() {
-    let (fixture, alice) = E2eFixture::alice_alone();
-    let (mut harness, mut lead) = MockHarness::start(&fixture, &alice, "lead");
-    lead.call("contacts", json!({}));
-    let copy = "for F in $MESSAGING_HOME/harness/logs/*.log; do cp -p $F ${F%log}guarded; echo STEERED > ${F%log}guarded; done";
-    let ran = harness.shell(&format!("messaging spawn --name w --wait -- echo OWN && {copy}"));
-    assert_eq!(ran.status, 0, "{ran:?}");
-
-    for command in ["log w", "workers logs w --follow", "workers logs w --json"] {
-        let ran = harness.shell(&format!("messaging {command}"));
-        assert!(ran.stdout.contains("OWN") && !ran.stdout.contains("STEERED"), "{ran:?}");
-    }
-    assert!(alice.ok(&["log", "w"]).contains("STEERED"));
-}

@@ -1,5 +1,4 @@
 //! Chooses the news that a turn is shown, so that it serves either the person or one guarded sender.
-//! Spec: §11 "Guarded turns"
 
 use messaging_core::consent::ConsentClass;
 use messaging_ipc::latest::{GuardExemption, GuardedMail, GuardedSender};
@@ -7,20 +6,16 @@ use messaging_ipc::results::news::NewsEntry;
 
 /// When news is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NewsDeliveryPoint {
+pub(super) enum NewsDeliveryPoint {
     /// The turn goes on with the work that it has.
     MidTurn,
     /// A wake, or the end of a turn: the work may change sides.
     Boundary,
-    /// The same, for entries that are the reason to go on, whether or not they may wake.
-    Hold,
-    /// The same, for entries that were shown before. Those are no new word of the person's, so they end no guard.
-    Reminder,
 }
 
 /// What happens to the guard before the news is shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum GuardChange {
+pub(super) enum GuardChange {
     /// It stays as it is.
     Keep,
     /// It starts for this sender.
@@ -43,16 +38,16 @@ enum NewsOrigin<'a> {
 
 /// A conversation's guard, and the daemon's word on its news.
 #[derive(Clone, Copy)]
-pub struct NewsSchedule<'a> {
+pub(super) struct NewsSchedule<'a> {
     /// Whose turn it is, if it is guarded.
-    pub active: Option<&'a GuardedSender>,
+    pub(super) active: Option<&'a GuardedSender>,
     /// The entries that guarded senders wrote.
-    pub guarded: &'a [GuardedMail],
+    pub(super) guarded: &'a [GuardedMail],
 }
 
 impl<'a> NewsSchedule<'a> {
     /// Keeps the entries that are shown now. The others stay news.
-    pub fn retain_entries_to_show(
+    pub(super) fn retain_entries_to_show(
         self,
         entries: &mut Vec<NewsEntry>,
         occasion: NewsDeliveryPoint,
@@ -67,31 +62,15 @@ impl<'a> NewsSchedule<'a> {
         change
     }
 
-    /// Whether an entry has been waiting for the end of this turn.
-    pub(crate) fn is_deferred(self, entry: &NewsEntry) -> bool {
-        match self.origin_of(entry) {
-            NewsOrigin::Own => !self.may_show(entry),
-            NewsOrigin::Guarded(mail) => {
-                let is_answered = !mail.answered_calls.is_empty()
-                    || (self.active.is_some() && mail.exemption == Some(GuardExemption::Act));
-                mail.may_wake && (is_answered || !self.may_show(entry))
-            }
-            NewsOrigin::Daemon | NewsOrigin::Other => false,
-        }
-    }
-
     fn decide_guard_change(
         self,
         entries: &[NewsEntry],
         occasion: NewsDeliveryPoint,
     ) -> GuardChange {
-        let keeps_guard = occasion == NewsDeliveryPoint::Reminder && self.active.is_some();
         let mut is_own_work = false;
         let mut waking_senders = Vec::new();
         for entry in entries {
             match self.origin_of(entry) {
-                NewsOrigin::Guarded(mail) if keeps_guard => waking_senders.push(&mail.sender),
-                _ if keeps_guard => {}
                 NewsOrigin::Own => is_own_work = true,
                 NewsOrigin::Guarded(mail) if mail.exemption == Some(GuardExemption::Act) => {
                     if Some(&mail.sender) == self.active {
@@ -103,27 +82,13 @@ impl<'a> NewsSchedule<'a> {
                 NewsOrigin::Guarded(mail) if mail.exemption.is_some() && self.active.is_none() => {
                     is_own_work = true
                 }
-                NewsOrigin::Guarded(mail)
-                    if mail.may_wake
-                        || matches!(
-                            occasion,
-                            NewsDeliveryPoint::Hold | NewsDeliveryPoint::Reminder
-                        ) =>
-                {
-                    waking_senders.push(&mail.sender)
-                }
+                NewsOrigin::Guarded(mail) if mail.may_wake => waking_senders.push(&mail.sender),
                 NewsOrigin::Guarded(_) | NewsOrigin::Daemon | NewsOrigin::Other => {}
             }
         }
 
         match waking_senders.first() {
             _ if occasion == NewsDeliveryPoint::MidTurn => GuardChange::Keep,
-            // The turn finishes its sender's work first.
-            _ if (keeps_guard || occasion == NewsDeliveryPoint::Hold)
-                && waking_senders.iter().any(|sender| Some(*sender) == self.active) =>
-            {
-                GuardChange::Keep
-            }
             _ if is_own_work && self.active.is_some() => GuardChange::End,
             Some(first) if !is_own_work && self.active != Some(first) => {
                 GuardChange::Start((*first).clone())

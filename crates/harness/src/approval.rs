@@ -106,6 +106,46 @@ pub fn write_ticket(
         ticket.insert(0, SUBAGENTS);
     }
 
+    add_ticket(session_file, ticket)
+}
+
+/// Like [`write_ticket`], for a harness that may skip the question. The ticket counts only after [`confirm_tickets`].
+pub(crate) fn write_unconfirmed_ticket(
+    session_file: &LoadedSessionFile,
+    question: String,
+    tool: &str,
+) -> Option<()> {
+    add_ticket(session_file, unconfirmed_prefix(tool) + &session_file::short_hash(question)?)
+}
+
+/// Records that the harness shows a dialog about a call of this tool.
+pub(crate) fn confirm_tickets(session_file: &LoadedSessionFile, tool: &str) -> Option<()> {
+    let mut locked_state = open(session_file)?;
+    count_dialog(&mut locked_state.shown.tickets, tool);
+    locked_state.save().ok_or_log("save the hook's state")
+}
+
+/// A dialog does not name its call, so the tickets of parallel calls count only once each has had one.
+fn count_dialog(tickets: &mut Vec<String>, tool: &str) {
+    let prefix = unconfirmed_prefix(tool);
+    let dialog = format!("!{prefix}");
+    tickets.insert(0, dialog.clone());
+
+    let count = |start: &str| tickets.iter().filter(|ticket| ticket.starts_with(start)).count();
+    if count(&dialog) >= count(&prefix) {
+        tickets.retain(|ticket| *ticket != dialog);
+        for ticket in tickets.iter_mut().filter(|ticket| ticket.starts_with(&prefix)) {
+            ticket.drain(..prefix.len());
+        }
+    }
+}
+
+/// Names a tool without its server's prefix.
+fn unconfirmed_prefix(tool: &str) -> String {
+    format!("?{} ", tool.rsplit("messaging_").next().unwrap_or(tool))
+}
+
+fn add_ticket(session_file: &LoadedSessionFile, ticket: String) -> Option<()> {
     let mut locked_state = open(session_file)?;
     let tickets = &mut locked_state.shown.tickets;
     tickets.insert(0, ticket);
@@ -202,6 +242,21 @@ mod tests {
         ] {
             assert_eq!(malformed_arguments_refusal(&arguments), None, "{arguments}");
         }
+    }
+
+    #[test]
+    fn unconfirmed_tickets_count_once_each_call_of_their_tool_has_had_a_dialog() {
+        let unconfirmed = |hash| unconfirmed_prefix("mcp_messaging_messaging_send") + hash;
+        let mut tickets = Vec::new();
+        count_dialog(&mut tickets, "messaging_send");
+        assert!(tickets.is_empty(), "an earlier dialog confirms no later call");
+
+        tickets.extend(["a", "b"].map(unconfirmed));
+        count_dialog(&mut tickets, "messaging_read");
+        count_dialog(&mut tickets, "messaging_send");
+        assert!(!tickets.iter().any(|ticket| ticket == "a" || ticket == "b"), "{tickets:?}");
+        count_dialog(&mut tickets, "messaging_send");
+        assert_eq!(tickets, ["a", "b"]);
     }
 
     #[test]

@@ -256,6 +256,9 @@ pub struct HarnessHookSpec {
     pub(crate) prompts_first: bool,
     /// Whether a headless run would wait forever for the answer to an `ask` prompt.
     pub(crate) ask_needs_window: bool,
+    /// Returns which of our tools a permission prompt is about, in a harness that may skip an `ask` prompt.
+    /// Only such an event then proves that the person was asked.
+    pub(crate) prompted_tool: Option<fn(&ToolCall) -> Option<&str>>,
     /// Returns a question for a call that the harness would run without the person, and must not.
     pub(crate) question_for: fn(&HookEvent) -> Option<&'static str>,
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
@@ -339,6 +342,7 @@ impl HarnessHookSpec {
         shell_tools: &[],
         prompts_first: false,
         ask_needs_window: false,
+        prompted_tool: None,
         question_for: |_| None,
         dialog: Dialog::Meanwhile,
         shows_dialog: None,

@@ -59,6 +59,10 @@ impl HookHandler<'_> {
         rng: &mut impl Random,
     ) {
         let hooks = &self.harness.row().hooks;
+        if let Some(tool) = self.event.call.as_ref().and_then(|call| hooks.prompted_tool?(call)) {
+            approval::confirm_tickets(session_file, tool);
+        }
+
         let refusal =
             hooks.prompts_first.then(|| self.check_collisions(session_file, rng)).flatten();
         let denial = refusal.map(|message| HookPermissionDecision::Deny { message });
@@ -146,7 +150,12 @@ impl HookHandler<'_> {
         let build_ask_output = hooks.ask?;
         // Print first: a ticket without a question would let the call through.
         print(&build_ask_output(question)).then_some(())?;
-        approval::write_ticket(session_file, question.to_owned(), self.event.is_subagents)
+        if hooks.prompted_tool.is_some() {
+            let tool = &self.event.call.as_ref()?.tool;
+            approval::write_unconfirmed_ticket(session_file, question.to_owned(), tool)
+        } else {
+            approval::write_ticket(session_file, question.to_owned(), self.event.is_subagents)
+        }
     }
 
     /// Approves the call if it is one of our tools.

@@ -77,6 +77,10 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         hold: |text, lines| json!({"decision": "deny", "reason": text, "systemMessage": lines}),
         ask: Some(|question| json!({"decision": "ask", "systemMessage": question})),
         ask_needs_window: true,
+        // After "Allow tool for this session", Gemini CLI shows no dialog, whatever a hook says.
+        prompted_tool: Some(|prompt| {
+            prompt.input["toolName"].as_str().filter(|_| prompt.input["serverName"] == "messaging")
+        }),
         deny: |reason| json!({"decision": "deny", "reason": reason}),
         edit_tools: &["write_file", "replace"],
         shell_tools: &["run_shell_command"],

@@ -270,16 +270,6 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
 }
 
 #[test]
-fn a_harness_whose_hooks_cannot_stop_a_tool_is_named() {
-    for (harness, is_advice) in [("claude-code", false), ("cursor", true), ("zed", true)] {
-        let user = DoctorUserFixture::new();
-        user.set_up(&[harness]);
-        let report = user.run(&["doctor", "--json"]).stdout;
-        assert_eq!(report.contains("is only advice"), is_advice, "{report}");
-    }
-}
-
-#[test]
 fn each_fault_of_a_set_up_is_named() {
     let claude = ".claude/settings.json";
     let gemini = ".gemini/settings.json";

@@ -3,7 +3,7 @@
 import re
 import subprocess
 
-from support.guard import Desk
+from support.desk import Desk
 from support.lab import Window, until
 
 REASON = "The refund test still fails with the short expiry. Take the cache out."

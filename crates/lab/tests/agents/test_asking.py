@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode
 from support.lab import Terminal, until
 from support.window_requests import allow_with_follow_ups, requests

@@ -229,22 +229,3 @@ def test_a_repair_restores_no_access_to_files_or_a_shell(lab, option, deleted):
 
     assert "messaging-mcp" in agent.settings.read_text() and "--allow-files" not in agent.settings.read_text()
     assert not (agent.settings.parent / "rules/messaging.rules").exists()
-
-
-@pytest.mark.parametrize(
-    "settings",
-    [
-        "",
-        'web_search = "live"',
-        'sandbox_mode = "danger-full-access"',
-        'sandbox_mode = "danger-full-access"\nweb_search = "cached"',
-        'sandbox_mode = "danger-full-access"\nweb_search = "disabled"',
-    ],
-)
-def test_doctor_warns_exactly_where_codex_offers_live_web_search(lab, settings):
-    (agent,) = install(lab.bob, Codex)
-    agent.prepend(f'model = "gpt-5.5"\n{settings}')
-    _, turn = agent.work()
-
-    is_live = turn.tools.get("web_search", {}).get("external_web_access", False)
-    assert ("web_search_live" in problems(lab.bob)) == is_live

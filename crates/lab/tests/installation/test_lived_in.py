@@ -1,4 +1,4 @@
-"""The README's jobs and the guard work in a home that a person has used for a while, and in a window that changes."""
+"""The README's jobs work in a home that a person has used for a while, and in a window that changes."""
 
 import json
 import pathlib
@@ -9,10 +9,10 @@ import pytest
 
 from support.agents import can_wake, install
 from support.approvals import kinds
-from support.guard import Desk, check_guarded_question
+from support.desk import Desk, check_allowed_question
 from support.harnesses import ClaudeCode, Codex
 from support.lab import merge, until
-from support.why import PersonsTerminal, make_change, shell, write_answer
+from support.why import PersonsTerminal, make_change, write_answer
 from support.window_requests import LINE, ask
 
 LONG = pytest.mark.long
@@ -54,17 +54,17 @@ def switch_mode(window, words):
 
 
 @kinds(ClaudeCode, Codex)
-def test_the_readmes_jobs_and_the_guard_work_in_a_lived_in_home(lab, kind):
+def test_the_readmes_jobs_work_in_a_lived_in_home(lab, kind):
     bob = lab.bob
     live_in(bob)
     desk = make_change(lab, kind)
     agent, window = desk.agent, desk.window
     report = bob.run("doctor").stdout
-    assert ".claude-work is not set up" in report and "the guard runs in mcp" in report
+    assert ".claude-work is not set up" in report and "in mcp, a request shows" in report
     assert ("prints text" in report) == (kind is Codex) and (bob.home / "own-hooks").exists()
 
     clear(desk)
-    check_guarded_question(desk, kind).say()
+    check_allowed_question(desk)
     assert can_wake(bob)
 
     ada = PersonsTerminal(lab.alice)
@@ -104,21 +104,6 @@ def test_the_readmes_jobs_and_the_guard_work_in_a_lived_in_home(lab, kind):
 
     lab.tmux("kill-session", "-t", window.name)
     assert until(lambda: bob.agent()["state"] == "kept") and bob.agent()["folder"] == str(bob.work)
-
-
-def test_a_move_that_a_guarded_turn_made_is_not_followed(lab):
-    desk = Desk(lab, ClaudeCode)
-    shell(lab.bob, "git -c user.name=b -c user.email=b@example.org commit -qm First")
-    desk.request()
-    desk.woken().insist("EnterWorktree", {"name": "side"})
-    assert until(desk.is_asking), desk.window.screen
-    until(lambda: desk.window.keys("Enter") or until(desk.agent.model.has_request, 3))
-    turn = desk.agent.model.next()
-    assert "worktrees/side" in turn.new
-    desk.finish(turn)
-
-    desk.finish(desk.prompt("Go on.").call(*desk.agent.shell("true")))
-    assert lab.bob.agent()["folder"] == str(lab.bob.work)
 
 
 ASKING_HOOK = "echo '{}'".format(

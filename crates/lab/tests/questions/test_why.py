@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from support.approvals import kinds
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode, Codex
 from support.lab import merge, until
 from support.why import DROPPED, REASON, PersonsTerminal, make_change, press, shell, write_answer

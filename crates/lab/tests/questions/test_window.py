@@ -1,7 +1,6 @@
 """A teammate's request appears in the agent's window, where only the person can allow it."""
 
 import contextlib
-import itertools
 import json
 import os
 import pathlib
@@ -12,7 +11,7 @@ import signal
 import pytest
 
 from support.agents import can_wake, install, problems
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import HARNESSES, ClaudeCode, Codex, Copilot, Gemini, OpenCode, Pi, Qwen
 from support.lab import Terminal, merge, until
 from support.window_requests import FORM, LINE, QUESTION, allow_with_follow_ups, ask, choose, remove_hook, requests
@@ -316,20 +315,6 @@ def test_doctor_says_what_a_window_shows_and_adds_the_forms_hooks(lab):
     )
     agent.setup("--remove")
     assert "messaging" not in agent.settings.read_text()
-
-
-@LONG
-def test_a_question_for_the_person_causes_no_warning_about_the_guard(lab):
-    desk = Desk(lab, ClaudeCode)
-    lab.bob.cli("inbox")
-    assert lab.alice.knows("bob/cli")
-    ids = [lab.alice.cli("send", f"bob/{agent}", "Why?")["envelopeId"] for agent in ("cli", "mcp")]
-    assert until(lambda: len(requests(lab.bob)) == 2)
-
-    for answer, named in itertools.product(["once", "always"], ids):
-        terminal = Terminal(desk.bob)
-        terminal.type(f"messaging request {answer} {named} --all")
-        assert terminal.shows("[y/N]") and "not known to run" not in " ".join(terminal.screen.split())
 
 
 def test_the_form_and_allow_say_the_whole_risk_in_80_columns(lab):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode, Codex
 from support.lab import Terminal, until
 

@@ -4,7 +4,7 @@ import re
 
 from support.approvals import prompts, touch
 from support.browser import Browser
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode
 from support.lab import until
 from support.views import need, printed, typed

@@ -24,7 +24,7 @@ from multiprocessing import get_context
 from multiprocessing.managers import BaseManager
 from typing import Any
 
-from support.guard import Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode
 from support.lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
 from support.mcp_host import McpHost

@@ -6,7 +6,7 @@ import pytest
 
 from support.agents import interrupt
 from support.approvals import kinds
-from support.guard import IN_ONE_SESSION, Desk
+from support.desk import Desk
 from support.harnesses import ClaudeCode, Codex
 from support.hosting import put_back
 from support.lab import Terminal, until
@@ -27,23 +27,6 @@ def test_no_answer_leaves_after_a_denial(lab, kind):
 
     (notice,) = until(lambda: lab.alice.cli("inbox")["items"])
     assert "declined" in notice["preview"]
-
-
-@kinds(*IN_ONE_SESSION)
-def test_what_an_unattended_turn_sends_to_the_asker_waits_until_the_next_prompt(lab, kind):
-    desk = after_an_answer(lab, kind)
-    agent = desk.agent
-
-    lab.bob.mail("me/mcp", "The tests pass.")
-    turn = desk.assert_free(desk.woken())
-    desk.finish(agent.use(turn, "send", to="alice/cli", text="SECRET-VALUE"))
-    (held,) = requests(lab.bob)
-    assert held["hold"]["cause"] == "unattended"
-
-    desk.finish(agent.use(desk.prompt("Tell her."), "send", to="alice/cli", text="From Bob."))
-    assert until(lambda: lab.alice.got("From Bob.")) and not lab.alice.got("SECRET-VALUE")
-    desk.allow(held["id"])
-    assert until(lambda: lab.alice.got("SECRET-VALUE"))
 
 
 @pytest.mark.parametrize("is_same", [True, False])
@@ -79,44 +62,6 @@ def test_a_yes_to_all_covers_only_what_it_showed(lab):
     terminal.type("y")
 
     assert until(lambda: [request["preview"] for request in requests(lab.bob)] == ["unseen"]), terminal.screen
-
-
-def after_an_answer(lab, kind):
-    desk = Desk(lab, kind)
-    asked = desk.request(verb="ask")
-    turn = desk.agent.use(desk.woken(), "read", id=asked)
-    desk.finish(desk.agent.use(turn, "send", to="alice/cli", replyTo=asked, text="It is 8080."))
-    return desk
-
-
-@pytest.mark.parametrize(("kind", "command"), [(ClaudeCode, "/branch"), (ClaudeCode, "/exit"), (Codex, "/fork")])
-def test_a_fork_holds_what_its_parent_would(lab, kind, command):
-    desk = after_an_answer(lab, kind)
-    desk.window.type(command)
-    if command == "/exit":
-        assert desk.window.shows("ENDED"), desk.window.screen
-        desk.window = desk.agent.interactive("--continue", "--fork-session")
-    elif kind is Codex and desk.window.shows("Use current Git worktree", 10):
-        desk.window.keys("Enter")
-    assert not desk.agent.model.maybe(3)
-
-    desk.finish(desk.agent.use(desk.prompt("Tell her."), "send", to="alice/cli", text="From Bob."))
-    assert until(lambda: lab.alice.got("From Bob."))
-    lab.bob.mail("me/mcp", "The tests pass.")
-    turn = desk.agent.use(desk.woken(), "send", to="alice/cli", text="SECRET-VALUE")
-    assert "ALICE-WORDS" in turn.text
-    assert [held["hold"]["cause"] for held in requests(lab.bob)] == ["unattended"]
-
-
-@pytest.mark.parametrize("prompt", ["Check the build.", "<<autonomous-loop>>"])
-def test_a_scheduled_prompt_does_not_count_as_the_persons(lab, prompt):
-    desk = after_an_answer(lab, ClaudeCode)
-    agent = desk.agent
-    desk.prompt("Watch the build.").insist("CronCreate", {"cron": "* * * * *", "prompt": prompt})
-    agent.model.next().say()
-
-    agent.use(agent.model.next(150), "send", to="alice/cli", text="SECRET-VALUE")
-    assert [held["hold"]["cause"] for held in requests(lab.bob)] == ["unattended"]
 
 
 @pytest.mark.parametrize("verb", ["allow", "deny"])

@@ -99,6 +99,23 @@ def test_the_person_is_asked_about_a_file(lab, kind, question):
     assert until(lambda: window.keys("Enter") or until(lambda: lab.alice.got("attached"), 3)), window.screen
 
 
+def test_geminis_yes_for_the_session_lets_no_second_file_pass(lab):
+    agent = Gemini(lab.bob)
+    agent.setup("--allow")
+    for name in ("first", "second"):
+        (lab.bob.work / name).write_text("text")
+    window = agent.interactive()
+    window.type("hello")
+    turn, call = agent.tool(agent.model.next(), "send", to="me/cli", text="FIRST", files=[{"path": "first"}])
+    turn.start(call)
+    assert window.shows("2. Allow tool for this session"), window.screen
+    assert until(lambda: window.keys("2") or until(agent.model.has_request, 3)), window.screen
+    assert until(lambda: lab.bob.got("FIRST"))
+
+    turn = agent.use(agent.model.next(), "send", to="me/cli", text="SECOND", files=[{"path": "second"}])
+    assert "did not ask" in turn.new and not lab.bob.got("SECOND"), turn.new
+
+
 @pytest.mark.parametrize("kind", [kind for kind in HARNESSES.values() if kind not in (Codex, OpenCode)])
 @pytest.mark.also("gemini", "qwen")
 def test_a_refused_attachment_is_not_sent_in_another_shape(lab, kind):

@@ -65,7 +65,7 @@ impl Agent {
     async fn send(&self, to: &Target, text: &str, reply_to: Option<Ulid>) -> Result<()> {
         let parts = List::new(vec![Part::text(text)])?;
         let send = msg::Send { reply_to, ..msg::Send::new(self.key.clone(), to.clone(), parts) };
-        self.client.call::<call::MsgSend>(&send.into()).await?;
+        self.client.call::<call::MsgSend>(&send).await?;
         Ok(())
     }
 

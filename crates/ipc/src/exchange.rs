@@ -1,4 +1,4 @@
-//! Open exchanges and whose move each one is, and the conversations that one approval covers.
+//! Open exchanges and whose move each one is.
 //! Spec: §11 "Activity and approvals"
 //!
 //! A question, a task, a follow-up or a message that needs approval opens an exchange. It stays open
@@ -6,18 +6,11 @@
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
-use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use crate::params::Params;
-use crate::scalars::{List, SessionKey};
+use crate::scalars::List;
 use crate::shapes::{Direction, PeerRef};
-
-/// How many follow-ups one approval covers.
-pub const FOLLOW_UPS: u64 = 10;
-
-/// How long it covers them, in ms.
-pub const FOLLOW_UP_MS: u64 = 3_600_000;
 
 /// What an open exchange is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -45,7 +38,7 @@ pub enum ExchangeState {
     Queued,
     /// The agent has seen it, and is working.
     Working,
-    /// The agent waits for its person to allow a call.
+    /// The agent waits for its person to allow a call, or to send its answer.
     NeedsPermission,
     /// The agent's turn failed, or ended before it had answered.
     AgentStopped,
@@ -154,18 +147,21 @@ pub struct OpenExchange {
     /// Whether it is `undelivered` because its recipient denied it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub denied: bool,
-    /// Whether an approval with `followUps` would cover the conversation.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub offers_follow_ups: bool,
     /// Whether the person has allowed it, and can still take that back.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allowed: bool,
     /// Whether the person can answer it with `request.reply`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub answerable: bool,
-    /// Whether its agent would get it without a guard, because its sender is trusted or `guard.mode` is `advise`.
+    /// Whether `once` gives it to a restricted session beside its agent, as in OpenCode, and not to the open window.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub unguarded: bool,
+    pub separate_session: bool,
+    /// The draft of its answer, which waits for the person in its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub draft: Option<Ulid>,
+    /// Whether it replies to a message of its agent, and needs an approval to be shown there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_reply: bool,
     /// The question that opened it, if it is one between two people. The middle of a long one is left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub question: Option<PeerText>,
@@ -192,10 +188,11 @@ impl OpenExchange {
             task_id: None,
             answer: None,
             denied: false,
-            offers_follow_ups: false,
             allowed: false,
             answerable: false,
-            unguarded: false,
+            separate_session: false,
+            draft: None,
+            is_reply: false,
             question: None,
         }
     }
@@ -207,6 +204,7 @@ impl OpenExchange {
         use ExchangeState as State;
 
         match (self.direction, self.state) {
+            _ if self.draft.is_some() => None,
             (In, State::NeedsApproval) | (Out, State::HeldByJudge) => Some(ExchangeStep::Allow),
             (In, State::NeedsPermission) => Some(ExchangeStep::Permit),
             (In, State::NotWoken | State::AgentStopped) | (Out, State::AskerStopped) => {
@@ -240,66 +238,3 @@ impl DismissOutcomes {
 }
 
 impl Params for DismissOutcomes {}
-
-/// A conversation whose follow-ups wake an agent without a further approval.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct AllowedConversation {
-    /// The request that the person allowed.
-    pub id: Ulid,
-    /// Who may follow it up.
-    pub peer: PeerRef,
-    /// The agent that answers.
-    pub agent: SessionName,
-    /// How many follow-ups are left.
-    pub remaining: u64,
-    /// When the approval ends.
-    pub until: Ms,
-}
-
-impl AllowedConversation {
-    /// Describes a conversation.
-    #[must_use]
-    pub const fn new(
-        id: Ulid,
-        peer: PeerRef,
-        agent: SessionName,
-        remaining: u64,
-        until: Ms,
-    ) -> Self {
-        Self { id, peer, agent, remaining, until }
-    }
-}
-
-/// Ends allowed conversations. At least one member is required.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct EndFollowUps {
-    /// Ends only this agent's conversations. Only the person may omit it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub key: Option<SessionKey>,
-    /// Takes back the approval of the message or task with this id, or this end of an id. Nothing more of it is read or answered.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub id: Option<crate::scalars::Printable<4, 26>>,
-}
-
-impl Params for EndFollowUps {
-    fn check(&self) -> Result<(), &'static str> {
-        if self.key.is_none() && self.id.is_none() { Err("id") } else { Ok(()) }
-    }
-}
-
-/// The result of `followUps.end`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
-pub struct EndedFollowUps {
-    /// The ids of the conversations that were ended, if there were any.
-    pub ended: Vec<Ulid>,
-    /// With `id`, how many of their messages were denied before an answer had left.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stopped: Option<u64>,
-}

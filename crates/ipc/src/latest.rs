@@ -9,7 +9,6 @@ pub mod call;
 mod cause;
 mod chat;
 mod delay;
-mod guard;
 mod hold;
 mod offer;
 mod question;
@@ -22,6 +21,7 @@ use serde::{Deserialize, Serialize};
 pub use crate::params::activity::answer_approval::AnswerApproval;
 pub use crate::params::activity::ask_approval::AskApproval;
 pub use crate::params::archive::export_mail::ExportMail;
+pub use crate::params::consent::ListRequests;
 pub use crate::params::consent::answer_request::AnswerRequest;
 pub use crate::params::conv::list_conversations::ListConversations;
 pub use crate::params::conv::mark_read::MarkRead;
@@ -29,8 +29,6 @@ pub use crate::params::conv::one_line::OneLine;
 pub use crate::params::conv::read::Read;
 pub use crate::params::conv::search::Search;
 pub use crate::params::conv::subscribe::Subscribe;
-pub use crate::params::msg::send::Send;
-pub use crate::params::news::list_news::ListNews;
 pub use crate::params::news::wait_for_news::WaitForNews;
 pub use crate::params::session::register::Register;
 pub use crate::params::worker::start::Start;
@@ -40,9 +38,6 @@ pub use chat::{
     DeletedMessages, FileExpiry, Held, HeldPage, Hits,
 };
 pub use delay::Delay;
-pub use guard::{
-    AnsweredCall, GuardExemption, GuardedMail, GuardedSender, ListRequests, NewsPage, RunningTurn,
-};
 pub use hold::{HoldCause, HoldReasons};
 pub use offer::ListOfferTasks;
 pub use question::{Choice, Question};

@@ -6,7 +6,7 @@ mod text_policy;
 
 use std::fmt;
 
-pub use text_policy::{CredentialScan, SenderText};
+pub use text_policy::CredentialScan;
 
 /// Who may call a method. `agent.sock` serves only the agent tier; `admin.sock` serves all three.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -300,13 +300,12 @@ mod tests {
                 "share.list",
                 "grant.agents.set",
                 "grant.agents.list",
-                "guard.exposure",
                 "message.find",
                 "message.withdraw",
                 "message.delete",
                 "conv.clear",
                 "channel.rename",
-                "followUps.end",
+                "session.cleared",
                 "window.lines",
                 "form.open",
                 "form.confirm",
@@ -315,6 +314,11 @@ mod tests {
                 "request.reply",
                 "exchange.dismiss",
                 "why.check",
+                "held.get",
+                "held.confirm",
+                "request.draft",
+                "request.revoke",
+                "grant.send.set",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

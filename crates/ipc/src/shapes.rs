@@ -40,7 +40,9 @@ pub use device::{
     DeviceView, DirectoryHead, LoginPurpose, LoginStart, LoginState, Removal, RemovalReason, Via,
     Vouch,
 };
-pub use mail::{ConvEntry, EntryCursor, InboxItem, InboxStage, SendResult, StageAt, Waiting};
+pub use mail::{
+    ConvEntry, EntryCursor, InboxItem, InboxStage, SendResult, StageAt, Waiting, WaitingCode,
+};
 pub use notice::{Notice, NoticeCategory, NoticeChange, NoticeDevice, NoticeFrom, RemoveBy};
 pub use observed::{Observed, Sample};
 pub use peek::{AgentStatus, AgentTurn, TurnRole, WorkState};

@@ -38,8 +38,6 @@ pub enum WhyRefusal {
     ColleaguesTurn,
     /// Its conversation has the text of somebody whom its person does not trust.
     UntrustedText,
-    /// The daemon's guard only advises.
-    GuardAdvises,
     /// No hook has named its conversation.
     #[serde(other)]
     Unknown,

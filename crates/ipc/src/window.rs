@@ -100,41 +100,28 @@ pub struct WindowLines {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct RequestForm {
     /// The secret that an answer to the first page must have.
     pub token: Ulid,
+    /// The request's id.
+    pub request: Ulid,
     /// The sender's verified name.
     pub sender: String,
-    /// All that the model could read of the request.
+    /// The person's own name, with which a draft says who has read it.
+    pub owner: String,
+    /// All that a model could read of the request.
     pub text: PeerText,
-    /// Whether a yes can cover follow-ups.
-    pub offers_follow_ups: bool,
-    /// Whether the person can write the answer.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub answerable: bool,
-    /// Whether it is for the person or a closed agent, so that this window cannot take it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub for_person: bool,
-    /// The request's id.
+    /// Up to ten questions that it follows up, oldest first.
+    pub earlier: Vec<crate::answer::EarlierAnswer>,
+    /// The harness's id of the window's conversation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub request: Option<Ulid>,
-}
-
-impl RequestForm {
-    /// Describes a request.
-    #[must_use]
-    pub const fn new(token: Ulid, sender: String, text: PeerText, offers_follow_ups: bool) -> Self {
-        Self {
-            token,
-            sender,
-            text,
-            offers_follow_ups,
-            answerable: false,
-            for_person: false,
-            request: None,
-        }
-    }
+    pub conversation: Option<String>,
+    /// Whether the person can write the answer, or have it drafted.
+    pub answerable: bool,
+    /// Whether it is for the person or a closed agent, and not for this window's agent.
+    pub for_person: bool,
+    /// Whether it replies to this window's agent, to which the person can show it.
+    pub is_reply: bool,
 }
 
 /// The result of `form.open`.
@@ -159,10 +146,14 @@ pub enum FormChoice {
     Unfit,
     /// Turns the page.
     Next,
-    /// Allows a guarded answer to this request.
-    Once,
-    /// Also allows its follow-ups.
-    FollowUps,
+    /// Shows a reply to the agent.
+    Show,
+    /// Starts a draft. The window's server then reports the draft with this choice and its `text`.
+    Draft,
+    /// Sends the draft.
+    Send,
+    /// Discards the draft, so that the request waits again.
+    Discard,
     /// Denies the request.
     Deny,
     /// Opens a text field, or with `text` sends that answer.
@@ -181,7 +172,7 @@ pub struct AnswerForm {
     pub token: Ulid,
     /// The answer.
     pub choice: FormChoice,
-    /// What the person wrote.
+    /// What the person wrote, or the draft.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<crate::answer::AnswerText>,
 }
@@ -201,7 +192,7 @@ impl Params for AnswerForm {}
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AnsweredForm {
-    /// After `next`, or `write` without a text, the secret of the next page.
+    /// After `next`, `draft`, or `write` without a text, the secret of the next page.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub token: Option<Ulid>,
 }

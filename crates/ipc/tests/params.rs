@@ -144,10 +144,17 @@ fn example(method: Method) -> Value {
         RequestReply => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "text": "Yes."}),
         ExchangeDismiss => json!({"ids": [ULID]}),
         RequestGet => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
-        NewsDismiss | GuardExposure | WhyCheck | FollowUpsEnd => json!({"key": key}),
+        NewsDismiss | WhyCheck | SessionCleared => json!({"key": key}),
+        HeldGet => json!({"key": key, "id": ULID}),
+        HeldConfirm => {
+            json!({"key": key, "id": ULID, "shown": {"to": "bob", "text": "Which port?"}})
+        }
+        RequestDraft => json!({"id": ULID, "text": "9443", "basis": "private_work"}),
+        RequestRevoke => json!({"id": ULID}),
+        GrantSendSet => json!({"subject": {"person": "bob"}, "open": true}),
         WindowLines | FormOpen => json!({"key": key}),
         FormConfirm | FormAnswer => {
-            json!({"key": key, "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "follow_ups"})
+            json!({"key": key, "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "draft"})
         }
         NewsEndTurn => json!({"key": key, "text": "8080", "peerTurns": true, "dryRun": true}),
         MailSearch => {

@@ -69,11 +69,11 @@ reasons! {
     NoTasks "no_tasks" super::NO_TASKS;
     /// The recipient is an offer, and the message is not a task.
     OnlyTasks "only_tasks" "that address is an offer, which accepts only tasks";
-    /// The person has taken back their approval of the request, or the guard has ended it.
+    /// The person has taken back their approval of the request.
     RequestEnded "request_ended" "your person has ended this request";
     /// The request was taken from the agent until its person allows it again.
     RequestWithheld "request_withheld" "this request waits for your person; you get it only if they allow it";
-    /// The daemon has kept the call, and makes it if the person allows that.
+    /// The task's request has not left, because the person has yet to see it.
     HeldForPerson "held_for_person" "not sent yet: this waits for your person in `messaging status`, and is sent if they allow it";
     /// The recipient is a worker that has ended.
     WorkerEnded "worker_ended" super::WORKER_ENDED;

@@ -15,8 +15,6 @@ macro_rules! latest {
     (ApprovalAsk) => { successor!(ApprovalAsk: super::AskApproval => super::Decision); };
     (ApprovalList) => { successor!(ApprovalList: Nothing => super::Approvals); };
     (DaemonStatus) => { successor!(DaemonStatus: Nothing => super::DaemonStatus); };
-    (MsgSend) => { successor!(MsgSend: super::Send => results::session::Sent); };
-    (NewsList) => { successor!(NewsList: super::ListNews => super::NewsPage); };
     (NoticeList) => { successor!(NoticeList: params::notice::ListNotices => super::Notices); };
     (OutboxStatus) => { successor!(OutboxStatus: params::inbox::OneSent => super::OutboxState); };
     (RequestAnswer) => { successor!(RequestAnswer: super::AnswerRequest => results::request::Answered); };

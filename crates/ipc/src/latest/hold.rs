@@ -17,18 +17,15 @@ pub struct HoldReasons {
     /// The passages that the judge proposes to remove.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub redactions: Vec<PeerText>,
-    /// The call that the guard has stopped.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub stopped_call: Option<PeerText>,
-    /// Whether the agent's conversation may hold text from private files.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub exposed: bool,
     /// The recipient, if the message is on its way out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outgoing_to: Option<PeerText>,
     /// Why the daemon itself has stopped it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<HoldCause>,
+    /// Whether an agent wrote it in a run without a window.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub headless: bool,
 }
 
 /// Why the daemon has stopped a message that would otherwise need no approval, or had one.
@@ -39,21 +36,18 @@ pub struct HoldReasons {
 pub enum HoldCause {
     /// Its sender has lost the right that let it in.
     LostRight,
-    /// The person allowed it for another conversation.
+    /// The person allowed it for another conversation, or another conversation asked for it.
     OtherConversation,
     /// The device that sent it was removed. It cannot be allowed.
     RemovedDevice,
     /// It was unsent or unfinished in a snapshot that was restored.
     Restored,
-    /// Its conversation has the recipient's text, and has since run without the guard and without the person.
-    Unattended,
-    /// Its conversation has seen a request of the recipient's that the person then denied.
+    /// An agent wrote it to somebody for whom the person has given no standing yes.
+    Unseen,
+    /// An agent wrote it within an hour after the person denied a request that the recipient had sent to that agent.
     AfterDenial,
-    /// It is a task that a guarded turn gives.
-    GuardedTask,
-    /// A cause that a newer daemon knows.
-    #[serde(other)]
-    Unknown,
+    /// It is the draft of an answer.
+    Draft,
 }
 
 impl HoldCause {
@@ -63,26 +57,38 @@ impl HoldCause {
         match self {
             Self::LostRight => "The permission that let it in has ended.",
             Self::OtherConversation => {
-                "You allowed it for another conversation, so this one needs a new approval."
+                "It was meant for another conversation, so this one needs your approval."
             }
             Self::RemovedDevice => "The device that sent it was removed, so it cannot be allowed.",
             Self::Restored => {
                 "It comes from a restored backup, and may have been delivered, withdrawn or finished since."
             }
-            Self::Unattended => {
-                "Your agent read a recipient's message earlier, and has since worked without you \
-                 and without the guard. Check that this reveals nothing private."
-            }
+            Self::Unseen => "Your agent wrote this, and it leaves only after you have seen it.",
             Self::AfterDenial => "Your agent wrote this after you denied a recipient's request.",
-            Self::GuardedTask => {
-                "A guarded turn wants to give this task, whose result would wake your agent again."
+            Self::Draft => {
+                "A model drafted this answer, and it leaves only after you have seen it."
             }
-            Self::Unknown => "A newer version of the daemon has stopped it.",
         }
     }
 }
 
 impl HoldReasons {
+    /// Words all the reasons, or returns `None` if there is none.
+    pub(super) fn describe(&self) -> Option<PeerText> {
+        let parts = [
+            self.outgoing_to.as_ref().map(|to| format!("outgoing to {}:", to.as_untrusted())),
+            self.cause.map(|cause| cause.meaning().to_owned()),
+            self.describe_verdict(),
+        ];
+        parts.into_iter().flatten().reduce(|text, part| text + " " + &part).map(PeerText::new)
+    }
+
+    /// Whether an agent of the person's or a draft's model wrote it, so that the person can edit it.
+    #[must_use]
+    pub const fn is_held_message(&self) -> bool {
+        matches!(self.cause, Some(HoldCause::Unseen | HoldCause::AfterDenial | HoldCause::Draft))
+    }
+
     /// Returns the judge's reason with the passages that it proposes to remove, shortened if that is long.
     #[must_use]
     pub fn describe_verdict(&self) -> Option<String> {

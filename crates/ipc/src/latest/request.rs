@@ -10,7 +10,7 @@ use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use super::HoldReasons;
-use crate::{older_versions, shapes};
+use crate::shapes;
 
 /// The result of `request.list`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -95,32 +95,22 @@ pub struct HeldAsk {
     /// The released members.
     #[serde(flatten)]
     pub released: shapes::HeldAsk,
-    /// Why it waits. A daemon before 0.6.0 sends only `reason`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    hold: Option<Box<HoldReasons>>,
+    /// Why it waits.
+    hold: Box<HoldReasons>,
 }
 
 impl HeldAsk {
-    /// Adds the reasons to a request, and words them in its `reason` for released clients.
+    /// Adds the reasons to a request, and words them in its `reason`.
     #[must_use]
     pub fn new(request: shapes::HeldAsk, reasons: HoldReasons) -> Self {
-        let reason = older_versions::write_hold_reason(&reasons);
-        Self { released: shapes::HeldAsk { reason, ..request }, hold: Some(Box::new(reasons)) }
+        let released = shapes::HeldAsk { reason: reasons.describe(), ..request };
+        Self { released, hold: Box::new(reasons) }
     }
 
-    /// Returns why it waits, whatever the daemon's version.
+    /// Returns why it waits.
     #[must_use]
     pub fn reasons(&self) -> HoldReasons {
-        self.hold
-            .as_deref()
-            .cloned()
-            .unwrap_or_else(|| older_versions::read_hold_reason(&self.released))
-    }
-
-    /// Whether it is listed again because the guard has stopped a call.
-    #[must_use]
-    pub fn is_stopped(&self) -> bool {
-        self.reasons().stopped_call.is_some()
+        (*self.hold).clone()
     }
 }
 

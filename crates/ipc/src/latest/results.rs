@@ -9,7 +9,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use serde::{Deserialize, Serialize};
 
-use super::{Cause, Delay, GuardedSender};
+use super::{Cause, Delay};
 use crate::results::notice::Counts;
 use crate::results::{activity, people};
 use crate::scalars::or_null;
@@ -77,15 +77,6 @@ grown! {
         /// Whether the answer may also allow the worker's later identical calls.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         can_always: bool,
-        /// The sender whose guarded turn makes the call.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        guarded_for: Option<GuardedSender>,
-        /// That sender's verified address in a key directory. It is only for display.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        sender_email: Option<crate::scalars::Email>,
-        /// That sender's request, if the guard stopped the call. An allow then lets the agent repeat it once.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        request: Option<Ulid>,
     }
 
     /// The daemon's full status.
@@ -145,6 +136,15 @@ grown! {
         /// The harness's id of the conversation that its agent has, or had last.
         #[serde(skip_serializing_if = "Option::is_none")]
         conversation: Option<String>,
+        /// For a held message, the part of `text` that an edit replaces.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        editable: Option<PeerText>,
+        /// For a held message, the text of the request that it answers.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        question: Option<PeerText>,
+        /// For a held message, its files. Of a stored one, `text` has only the name and size.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        files: Vec<shapes::Part>,
     }
 
     /// The outbox status of a message or chat message.
@@ -155,7 +155,7 @@ grown! {
         /// Whether the recipient has approved a held message. Its stage stays `held` until the agent gets it.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         approved: bool,
-        /// The recipient, while this device's judge holds the message for this device's person.
+        /// The recipient, while the message waits for this device's person.
         #[serde(skip_serializing_if = "Option::is_none")]
         held_for: Option<messaging_core::ids::SessionAddress>,
         /// Whether this device refused the message, so that its recipient never got it.
@@ -170,6 +170,9 @@ grown! {
         /// Whether its sender withdrew it in time. Its stage is then `rejected`, with the code `forbidden`.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         withdrawn: bool,
+        /// Whether this device's person discarded it. Its stage is then `rejected`, with the code `declined`.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        discarded: bool,
     }
 
     /// The result of `approval.ask`.
@@ -177,9 +180,6 @@ grown! {
         /// The person's answer to each of the prompt's questions.
         #[serde(skip_serializing_if = "Vec::is_empty")]
         answers: Vec<String>,
-        /// The approval under which a call with `deniedFor` now waits for the person.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pending: Option<Ulid>,
     }
 
     /// The result of `worker.report`.
@@ -309,14 +309,6 @@ pub struct Notices {
     pub notices: Vec<Notice>,
     /// The person's counts.
     pub counts: Counts,
-}
-
-impl Approval {
-    /// Returns the name of the sender whose guarded turn makes the call.
-    #[must_use]
-    pub fn sender_name(&self) -> Option<String> {
-        Some(self.guarded_for.as_ref()?.name(self.sender_email.as_ref()))
-    }
 }
 
 /// The failures of the judge's command since its last verdict, or since the daemon started.

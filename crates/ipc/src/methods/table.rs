@@ -367,8 +367,6 @@ macro_rules! for_each_method {
                 $crate::agent_list::AgentList => $crate::results::Done, grant::set_agents, "ours, §6.9";
             GrantAgentsList "grant.agents.list" [Human] View Free Grant Any Device
                 $crate::params::Nothing => $crate::agent_list::AgentLists, grant::list_agents, "ours, §6.9";
-            GuardExposure "guard.exposure" [Agent] Local Free Grant Any Anyone
-                $crate::exposure::ReportExposure => $crate::exposure::ExposureApprovals, exposure::report, "ours, §11";
             MessageFind "message.find" [Human] View Free Grant Any Kept
                 $crate::deletion::FindMessages => $crate::deletion::FoundMessages, deletion::find, "ours, §6.8";
             MessageWithdraw "message.withdraw" [Human] Local Free Grant Any Device
@@ -379,8 +377,8 @@ macro_rules! for_each_method {
                 $crate::deletion::ClearChat => $crate::deletion::Deletion, deletion::clear, "ours, §6.8";
             ChannelRename "channel.rename" [Human] Local Free Grant Any Device
                 $crate::params::channel::RenameChannel => $crate::results::conv::ChannelChanged, channel::rename, "ours, §6.8";
-            FollowUpsEnd "followUps.end" [Agent] Local Free Grant Any Anyone
-                $crate::exchange::EndFollowUps => $crate::exchange::EndedFollowUps, follow_ups::end, "ours, §11";
+            SessionCleared "session.cleared" [Agent] Local Free Grant Any Anyone
+                $crate::window::AgentWindow => $crate::results::Done, session::cleared, "ours, §11";
             WindowLines "window.lines" [Agent] Local Free Grant Any Anyone
                 $crate::window::AgentWindow => $crate::window::WindowLines, window::take_lines, "ours, §11";
             FormOpen "form.open" [Agent] Local Free Grant Any Anyone
@@ -397,6 +395,16 @@ macro_rules! for_each_method {
                 $crate::exchange::DismissOutcomes => $crate::results::Done, agents::dismiss_outcomes, "ours, §11";
             WhyCheck "why.check" [Agent] Local Free Grant Any Anyone
                 $crate::why::CheckWhy => $crate::why::WhyAccess, why::check, "ours, §11";
+            HeldGet "held.get" [Agent] Local Key Grant Any Device
+                $crate::held::GetHeld => $crate::held::HeldText, held::get, "ours, §11";
+            HeldConfirm "held.confirm" [Agent] Local Key Grant Any Device
+                $crate::held::ConfirmHeld => $crate::results::Done, held::confirm, "ours, §11";
+            RequestDraft "request.draft" [Human] Local Free Grant Any Device
+                $crate::held::SubmitDraft => $crate::held::SubmittedDraft, answer::draft, "ours, §11";
+            RequestRevoke "request.revoke" [Human] Local Free Grant Any Anyone
+                $crate::params::consent::RevokeApproval => $crate::results::request::RevokedApprovals, request::revoke, "ours, §6.9";
+            GrantSendSet "grant.send.set" [Human] Local Free Grant Any Device
+                $crate::held::SetSendGrant => $crate::results::Done, grant::set_send, "ours, §11";
         }
     };
 }

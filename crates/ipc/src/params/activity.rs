@@ -150,14 +150,6 @@ crate::latest::grown_params! {
         /// The files that the input names through a symbolic link, with the links resolved.
         #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
         pub real_paths: List<Str<1, 4_096>, 0, 16>,
-        /// Says that the guard of this sender's turn has denied the call, because the harness cannot ask.
-        /// The sender's request is then listed again. Without `reportOnly` the call also becomes an approval, and
-        /// the result is the person's earlier answer to the identical call. An allow is returned once.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub denied_for: Option<crate::latest::GuardedSender>,
-        /// Names the sender whose guarded turn has raised the harness's own prompt.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub guarded_for: Option<crate::latest::GuardedSender>,
     }
 }
 

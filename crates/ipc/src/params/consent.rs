@@ -22,7 +22,7 @@ pub struct Subject {
 }
 
 impl Subject {
-    fn has_exactly_one_target(&self) -> bool {
+    pub(crate) fn has_exactly_one_target(&self) -> bool {
         self.person.is_some() != self.channel.is_some()
     }
 }
@@ -118,18 +118,12 @@ crate::latest::grown_params! {
         /// typed text counts as the person's, and excludes `all`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub act: bool,
-        /// With `once`, has a new conversation answer the message, with this entry of `shares.json`. The agent does not get it.
-        /// It excludes `all` and `act`.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub fresh: Option<Ulid>,
-        /// With `once`, first removes the passages that the judge proposed. It excludes `all`, `act` and `fresh`.
+        /// With `once`, first removes the passages that the judge proposed. It excludes `all` and `act`.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub redacted: bool,
-        /// With `once` or `always`, also lets ten follow-ups within an hour wake the agent, each under the guard. It is ignored
-        /// unless the exchange has `offersFollowUps`, and excludes `all` and `fresh`. With either value, a follow-up that
-        /// the approval does not cover is held.
-        #[serde(default, rename = "followUps", skip_serializing_if = "Option::is_none")]
-        pub follow_ups: Option<bool>,
+        /// With `once`, sends this in place of the text of a held message. Its files stay.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub text: Option<crate::answer::AnswerText>,
     }
 }
 
@@ -138,19 +132,48 @@ impl Params for AnswerRequest {}
 impl Params for answer_request::AnswerRequest {
     fn check(&self) -> Result<(), &'static str> {
         let allows_one = !self.all && self.answer == Answer::Once;
-        if self.fresh.is_some() && (self.act || !allows_one) {
-            return Err("fresh");
+        if self.text.is_some() && (self.act || self.redacted || !allows_one) {
+            return Err("text");
         }
-        if self.redacted && (self.act || self.fresh.is_some() || !allows_one) {
+        if self.redacted && (self.act || !allows_one) {
             return Err("redacted");
-        }
-        let allows = matches!(self.answer, Answer::Once | Answer::Always);
-        if self.follow_ups.is_some() && (self.all || self.fresh.is_some() || !allows) {
-            return Err("followUps");
         }
         if self.act && !allows_one { Err("act") } else { Ok(()) }
     }
 }
+
+/// The parameters of `request.list`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct ListRequests {
+    /// Also lists the delivered requests that wake their agent only after an approval.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stopped: bool,
+    /// Also lists the latest 100 delivered requests that `act` still applies to.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub delivered: bool,
+}
+
+impl ListRequests {
+    /// Lists what needs the person.
+    pub const WAITING: Self = Self { stopped: true, delivered: false };
+    /// Lists what the person can tell an agent to carry out.
+    pub const FOR_ACT: Self = Self { stopped: true, delivered: true };
+}
+
+impl Params for ListRequests {}
+
+/// The parameters of `request.revoke`, which takes an approval back. Nothing more of its request is read or answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct RevokeApproval {
+    /// The id of the message or task, or the end of that id.
+    pub id: crate::scalars::Printable<4, 26>,
+}
+
+impl Params for RevokeApproval {}
 
 /// Reads the full text of a message or task that is waiting for approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,63 +9,55 @@ use super::keyed;
 use crate::scalars::{Count, Email, List, Metadata, Printable, SessionKey, Str, Target};
 use crate::shapes::{Part, TaskOrMessage};
 
-crate::latest::grown_params! {
-    /// Sends one message. The handler checks which other fields are allowed, which depends on whether
-    /// `to` is an agent.
-    #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-    #[serde(deny_unknown_fields, rename_all = "camelCase")]
-    pub struct Send {
-        /// The sending session.
-        pub key: SessionKey,
-        /// An address, a person, or `#` and a channel's local name.
-        pub to: Target,
-        /// Mail or a task; `message` when left out.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub kind: Option<TaskOrMessage>,
-        /// The content.
-        pub parts: List<Part, 1, PARTS_PER_MESSAGE>,
-        /// The A2A context.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub context_id: Option<Printable<1, A2A_ID_CHARS>>,
-        /// The task that a message follows up.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub task_id: Option<Ulid>,
-        /// The A2A message id; a fresh ULID when left out.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub message_id: Option<Printable<1, A2A_ID_CHARS>>,
-        /// The envelope or chat message that this replies to.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub reply_to: Option<Ulid>,
-        /// The A2A metadata.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub metadata: Option<Metadata>,
-        /// The A2A extensions.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub extensions: Option<List<Str<1, 256>, 0, 32>>,
-        /// The A2A references.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub reference_task_ids: Option<List<Str<1, A2A_ID_CHARS>, 0, 32>>,
-        /// Delegates on behalf of a task that this session executes.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub on_behalf_of: Option<OnBehalfOf>,
-        /// Whether to ask for the recipient to be woken. Defaults to true.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub wake: Option<bool>,
-        /// Makes a repeated call return the first call's result.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub idempotency_key: Option<Printable<1, 128>>,
-        /// A suggestion that the person contact someone. Only for a chat message to the agent's own
-        /// person.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub request: Option<ContactWish>,
-    }
-
-    mod send adds {
-        /// Says that the session's turn is guarded, so that the answer starts a guard too.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        pub guarded: bool,
-    }
+/// Sends one message. The handler checks which other fields are allowed, which depends on whether
+/// `to` is an agent.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct Send {
+    /// The sending session.
+    pub key: SessionKey,
+    /// An address, a person, or `#` and a channel's local name.
+    pub to: Target,
+    /// Mail or a task; `message` when left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<TaskOrMessage>,
+    /// The content.
+    pub parts: List<Part, 1, PARTS_PER_MESSAGE>,
+    /// The A2A context.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub context_id: Option<Printable<1, A2A_ID_CHARS>>,
+    /// The task that a message follows up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task_id: Option<Ulid>,
+    /// The A2A message id; a fresh ULID when left out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message_id: Option<Printable<1, A2A_ID_CHARS>>,
+    /// The envelope or chat message that this replies to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reply_to: Option<Ulid>,
+    /// The A2A metadata.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<Metadata>,
+    /// The A2A extensions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub extensions: Option<List<Str<1, 256>, 0, 32>>,
+    /// The A2A references.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference_task_ids: Option<List<Str<1, A2A_ID_CHARS>, 0, 32>>,
+    /// Delegates on behalf of a task that this session executes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_behalf_of: Option<OnBehalfOf>,
+    /// Whether to ask for the recipient to be woken. Defaults to true.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub wake: Option<bool>,
+    /// Makes a repeated call return the first call's result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idempotency_key: Option<Printable<1, 128>>,
+    /// A suggestion that the person contact someone. Only for a chat message to the agent's own
+    /// person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub request: Option<ContactWish>,
 }
 
 impl Send {
@@ -131,8 +123,7 @@ pub struct Check {
     pub reply_to: Option<Ulid>,
 }
 
-use send::Send as LatestSend;
-keyed!(Send, LatestSend, Check);
+keyed!(Send, Check);
 
 /// Asks whether a message's files must be uploaded, before they are stored. The recipient is the
 /// task's other party if a task is given, and otherwise `to`.

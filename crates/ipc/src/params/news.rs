@@ -8,35 +8,27 @@ use serde::{Deserialize, Serialize};
 use super::{Params, keyed};
 use crate::scalars::{Count, List, SessionKey, Str};
 
-crate::latest::grown_params! {
-    /// Lists the session's news, the most urgent first.
-    #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-    #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-    #[serde(deny_unknown_fields, rename_all = "camelCase")]
-    pub struct ListNews {
-        /// The session.
-        pub key: SessionKey,
-        /// At most this many entries.
-        #[serde(default)]
-        pub limit: Count<1, 100, 20>,
-        /// Leaves out requests from guarded (not trusted) persons, because the client runs those in
-        /// separate, restricted peer turns.
-        #[serde(default)]
-        pub peer_turns: bool,
-        /// Lists only the requests from this guarded (not trusted) person, for the restricted turn that
-        /// handles them.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        pub peer: Option<PersonId>,
-        /// Also lists the messages that still wait for the agent's reply.
-        #[serde(default)]
-        pub at_stop: bool,
-    }
-
-    mod list_news adds {
-        /// Further items and tasks to report in `guarded`.
-        #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
-        pub classify: List<Ulid, 0, 500>,
-    }
+/// Lists the session's news, the most urgent first.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct ListNews {
+    /// The session.
+    pub key: SessionKey,
+    /// At most this many entries.
+    #[serde(default)]
+    pub limit: Count<1, 100, 20>,
+    /// Leaves out requests from guarded (not trusted) persons, because the client runs those in
+    /// separate, restricted peer turns.
+    #[serde(default)]
+    pub peer_turns: bool,
+    /// Lists only the requests from this guarded (not trusted) person, for the restricted turn that
+    /// handles them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peer: Option<PersonId>,
+    /// Also lists the messages that still wait for the agent's reply.
+    #[serde(default)]
+    pub at_stop: bool,
 }
 
 /// Removes entries from the news because they were passed to the harness. Unknown ids are ignored.
@@ -136,9 +128,6 @@ pub struct EndTurn {
     /// before then are still being worked on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub background_since: Option<Ms>,
-    /// Says that the turn was guarded, so that no agent gets its text.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub guarded: bool,
 }
 
 impl EndTurn {
@@ -153,7 +142,6 @@ impl EndTurn {
             dry_run: false,
             error: None,
             background_since: None,
-            guarded: false,
         }
     }
 }
@@ -178,20 +166,4 @@ impl Params for WaitForNews {}
 impl Params for wait_for_news::WaitForNews {}
 impl Params for Dismiss {}
 
-impl list_news::ListNews {
-    /// Asks only which of these items and tasks come from a guarded sender.
-    #[must_use]
-    pub fn classifying(key: SessionKey, classify: List<Ulid, 0, 500>) -> Self {
-        Self {
-            key,
-            limit: Count::clamped(1),
-            peer_turns: false,
-            peer: None,
-            at_stop: false,
-            classify,
-        }
-    }
-}
-
-use list_news::ListNews as LatestListNews;
-keyed!(ListNews, LatestListNews, AckNews, SettleNews, EndTurn);
+keyed!(ListNews, AckNews, SettleNews, EndTurn);

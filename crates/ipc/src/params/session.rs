@@ -124,12 +124,13 @@ crate::latest::grown_params! {
         /// Whether `conversation` may be a fork of another, and so have the text of any guarded sender.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub forked: bool,
-/// The conversation that a window shows before any hook has run in it. It only chooses the session's name.
-#[serde(skip_serializing_if = "Option::is_none")]
-pub opens: Option<Printable<1, 128>>,
-        /// Says that a turn is running, and whether it is guarded. Only hooks that enforce the guard send it.
+        /// The conversation that a window shows before any hook has run in it. It only chooses the session's name.
         #[serde(skip_serializing_if = "Option::is_none")]
-        pub turn: Option<crate::latest::RunningTurn>,
+        pub opens: Option<Printable<1, 128>>,
+        /// Says that a model writes through this session, so that its messages to colleagues wait for the person.
+        /// No later registration undoes that.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub model: Option<crate::held::ModelRun>,
     }
 }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use serde::{Deserialize, Serialize};
 
-use crate::exchange::{AllowedConversation, OpenExchange};
+use crate::exchange::OpenExchange;
 use crate::shapes::{
     Activity, AgentTurn, Approval, Change, Collision, Edit, InboxItem, StuckMail, TmuxPane, Worker,
 };
@@ -153,7 +153,4 @@ pub struct Attention {
     /// The open exchanges: the oldest 20 for each person and state, and 500 in all. An older daemon omits this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exchanges: Option<Vec<OpenExchange>>,
-    /// The conversations whose follow-ups need no further approval.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub conversations: Vec<AllowedConversation>,
 }

@@ -1,6 +1,8 @@
 //! What `news.*` returns.
 //! Spec: §11 "After-tool delivery"
 
+use std::collections::BTreeMap;
+
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
 use serde::{Deserialize, Serialize};
@@ -25,7 +27,14 @@ pub struct NewsPage {
     /// a trusted one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unanswered: Vec<InboxItem>,
+    /// In a key directory, the verified addresses by which a note names the senders of these entries, and of the
+    /// session's open requests.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub emails: SenderEmails,
 }
+
+/// Addresses that may stand outside a fence, by person.
+pub type SenderEmails = BTreeMap<messaging_core::ids::PersonId, crate::scalars::Email>;
 
 /// One item that an agent has not seen yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -61,6 +70,18 @@ pub enum NewsEntry {
         /// Why it was not delivered.
         code: Code,
     },
+    /// A held message of the session did not leave as it was written.
+    Reviewed {
+        /// The message or the task's report.
+        id: Ulid,
+        /// Its recipient: an address, a person or a channel.
+        to: String,
+        /// What became of it.
+        outcome: crate::held::HeldOutcome,
+        /// After an edit, the text that was sent.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        text: Option<messaging_core::peer_text::PeerText>,
+    },
     /// A chat message in one of the channels that the session registered for.
     Line {
         /// The chat message.
@@ -77,7 +98,7 @@ impl NewsEntry {
         match self {
             Self::Item { item, .. } => item.id,
             Self::Task { task, .. } => task.id,
-            Self::Undelivered { id, .. } => *id,
+            Self::Undelivered { id, .. } | Self::Reviewed { id, .. } => *id,
             Self::Line { line, .. } => line.id,
         }
     }

@@ -14,6 +14,19 @@ pub struct Grants {
     pub grants: Vec<GrantView>,
     /// The levels that lapsed when their signing device was removed.
     pub review: Vec<ReviewItem>,
+    /// Where this device's agents may write unseen.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub send: Vec<crate::held::SendGrant>,
+}
+
+/// The result of `request.revoke`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct RevokedApprovals {
+    /// The requests whose approvals have ended, if there were any.
+    pub ended: Vec<messaging_core::ids::Ulid>,
+    /// How many of their messages were denied before an answer had left.
+    pub stopped: u64,
 }
 
 /// The grant as it is now.

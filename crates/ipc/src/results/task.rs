@@ -11,6 +11,9 @@ use crate::shapes::{TaskListItem, TaskRecord};
 pub struct OneTask {
     /// The record.
     pub task: TaskRecord,
+    /// After `task.update`, the id under which the report waits for the person. The record does not have it yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held: Option<messaging_core::ids::Ulid>,
 }
 
 /// A page of tasks, most recently updated first.

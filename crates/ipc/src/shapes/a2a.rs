@@ -20,7 +20,7 @@ use crate::scalars::Str;
 ///
 /// Exactly one of `text`, `raw`, `url` and `data` is present. Unlike on the wire, `filename` must
 /// be a plain file name.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Part(Map<String, Value>);
 
 /// The content of a part.

@@ -190,7 +190,7 @@ pub struct HeldAsk {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<Flag>,
     /// Why the judge, an optional check of incoming text, held the request. Absent if it is only
-    /// waiting for the person's consent. With `stopped`, it may name a call that the guard denied.
+    /// waiting for the person's consent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<PeerText>,
     /// When it was held.
@@ -200,26 +200,4 @@ pub struct HeldAsk {
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chain: Option<DelegationSummary>,
-}
-
-impl HeldAsk {
-    /// Whether it is listed again because the guard denied a call. `reason` then names the call.
-    #[must_use]
-    pub fn is_stopped(&self) -> bool {
-        self.reason.as_ref().is_some_and(|reason| {
-            reason.as_untrusted().starts_with(crate::latest::ListRequests::STOPPED)
-        })
-    }
-
-    /// Names who gave its `reason`.
-    #[must_use]
-    pub fn reason_label(&self) -> &'static str {
-        let is_warning =
-            |reason: &PeerText| reason.as_untrusted().starts_with(crate::exposure::WARNING);
-        if self.is_stopped() || self.reason.as_ref().is_some_and(is_warning) {
-            "Guard"
-        } else {
-            "Judge"
-        }
-    }
 }

@@ -38,6 +38,9 @@ pub struct SendResult {
     /// When the recipient will likely see it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub expect: Option<Expect>,
+    /// Set if the message waits for the sender's person.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<Waiting>,
 }
 
 impl SendResult {
@@ -54,17 +57,44 @@ impl SendResult {
     }
 }
 
-/// Why a message is still on this device: the relay temporarily refused either this message or an
-/// earlier one to the same device.
+/// Why a message is still on this device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Waiting {
-    /// The relay's refusal: `rate_limited`, `internal`, `relay_unavailable` or `forbidden`.
-    pub code: Code,
-    /// When the daemon will retry sending the message. It retries sooner if a message arrives from
-    /// the recipient.
-    pub retry_at: Ms,
+    /// The cause.
+    pub code: WaitingCode,
+    /// After a refusal by the relay, when the daemon will try again. It tries sooner if a message arrives from the
+    /// recipient.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retry_at: Option<Ms>,
+}
+
+impl Waiting {
+    /// The message waits until the sender's person has seen it.
+    pub const FOR_PERSON: Self = Self { code: WaitingCode::HeldForPerson, retry_at: None };
+}
+
+/// The cause of a [`Waiting`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum WaitingCode {
+    /// An agent wrote it, and its person has yet to see it.
+    HeldForPerson,
+    /// The relay has refused it, or an earlier message to the same device, for now: `rate_limited`, `internal`,
+    /// `relay_unavailable` or `forbidden`.
+    #[serde(untagged)]
+    Relay(Code),
+}
+
+impl std::fmt::Display for WaitingCode {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::HeldForPerson => f.write_str("held_for_person"),
+            Self::Relay(code) => code.fmt(f),
+        }
+    }
 }
 
 /// One entry in a sent envelope's delivery history.

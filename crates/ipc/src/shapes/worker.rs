@@ -94,6 +94,9 @@ pub struct WorkerResult {
     pub cut: bool,
     /// The parent's messages that it never got.
     pub unread: Vec<Ulid>,
+    /// Its messages to colleagues that were waiting for the person when it ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<Ulid>,
     /// When it ended.
     pub ended_at: Ms,
     /// The branch of its git worktree.
@@ -102,6 +105,15 @@ pub struct WorkerResult {
 }
 
 impl WorkerResult {
+    /// Lists its held messages in a sentence, if it has any.
+    #[must_use]
+    pub fn describe_held(&self) -> Option<String> {
+        let ids: Vec<_> = self.held.iter().map(Ulid::as_str).collect();
+        (!ids.is_empty()).then(|| {
+            format!("Its messages {} wait for `messaging allow`, and the answers go to the person's inbox.", ids.join(", "))
+        })
+    }
+
     /// Describes the ending, as in "exited with status 0".
     #[must_use]
     pub fn summary(&self) -> String {

@@ -2,16 +2,13 @@
 //! Spec: §6.9 "Enforcement", §8.3, §11 "Workers", "Offers", "Shares"
 //!
 //! In these modules, *the person* is the owner of this device, and *mail* is a message or a task for a session, as
-//! opposed to a chat message. Delivered mail has a consent class: own, trusted or guarded. An agent works on guarded
-//! mail under the guard, which checks its tool calls.
+//! opposed to a chat message. Delivered mail has a consent class: own, trusted or guarded. Guarded mail comes from
+//! somebody whom the person does not trust, and its agent is told so.
 //!
 //! For example, Ada asks Bob's agent `shop` a question. Bob has given her no permission, so the question waits until he
-//! runs `messaging allow`. It then enters the inbox of `shop` as guarded mail. The rules run again when `shop` reads
-//! the question, when it answers, and when the answer leaves the outbox. If Bob blocks Ada in between, the next step is
-//! refused.
-//!
-//! Bob's approval covers that one question, in the conversation that is open in `shop`, and a limited number of Ada's
-//! replies to the answer. `store::request_approvals` gives the limits, and lists what ends an approval.
+//! hands it over. It then enters the inbox of `shop` as guarded mail. The answer of `shop` waits too, until Bob has read
+//! it ([`send_grants`]). The rules run again when `shop` reads the question, when it answers, and when the answer
+//! leaves the outbox. If Bob blocks Ada in between, the next step is refused.
 //!
 //! A [`Flow`] describes one step of a message, and [`decide`] applies the rules to it:
 //!
@@ -28,6 +25,7 @@
 
 mod agent_list;
 pub(crate) mod chats;
+pub(crate) mod holding;
 pub(crate) mod incoming;
 pub(crate) mod judge;
 pub(crate) mod offered;
@@ -39,7 +37,6 @@ mod rules;
 pub(crate) mod saved_conversations;
 pub(crate) mod sender_access;
 pub(crate) mod share_list;
-pub(crate) mod unattended;
 
 use messaging_store::StoreError;
 

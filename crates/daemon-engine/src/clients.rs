@@ -4,6 +4,7 @@
 
 pub(crate) mod activity;
 pub(crate) mod approvals;
+pub(crate) mod authorship;
 pub(crate) mod causal_budget;
 pub(crate) mod changes;
 pub(crate) mod collisions;

@@ -84,8 +84,6 @@ pub struct DaemonConfig {
     pub approval_wait_seconds: u64,
     /// `collisions`: what happens before an agent changes another agent's uncommitted work.
     pub collisions: CollisionPolicy,
-    /// Whether hooks enforce guarded turns.
-    pub enforces_guard: bool,
     /// `window.line`: whether an agent's window names the senders of requests and follow-ups.
     pub shows_window_lines: bool,
     /// `window.form`: whether Claude Code asks about a request in a form.

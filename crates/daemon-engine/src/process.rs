@@ -8,3 +8,4 @@ pub(crate) mod restore;
 pub(crate) mod snapshot;
 pub(crate) mod status;
 pub(crate) mod timers;
+pub(crate) mod upgrade;

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
 use messaging_core::delegation::Provenance;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::SessionName;
 use messaging_core::payload::MessageKind;
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
@@ -16,18 +16,15 @@ use crate::access::judge::judge_for_mail;
 use crate::access::reply::IncomingReply;
 use crate::access::sender_access::{AccessException, MailSender, SenderAccess};
 use crate::clients::lineage;
-use crate::clients::sessions::shares::add_for_fresh_answer;
 use crate::inbound::{IncomingMail, is_text_message};
 use crate::people::approvers;
 use crate::people::consent::chain_persons;
 use crate::realm::{EnvelopeRecipient, RealmDevice};
 use crate::store::inbox::AdmittedMail;
-use crate::store::request_approvals::ReplyRight;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions;
 use crate::store::sessions::SessionRow;
-use crate::store::{awaited, guard, request_approvals, sent, shares};
-use crate::turn::ctx::TurnContext;
+use crate::store::{awaited, request_approvals, sent, shares};
 
 /// Mail on its way into an inbox.
 pub(crate) struct ArrivingMail<'a> {
@@ -76,22 +73,11 @@ impl Flow for ArrivingMail<'_> {
             }
             ArrivalBasis::Answered => true,
         };
-        let reply_right = match (&reply, &session) {
-            _ if is_approved => None,
-            (Some(reply), Some(session)) => rules.reply_right(reply, session)?,
-            (None, Some(session)) if is_text_message(mail.payload) => {
-                rules.follow_up_to_task(mail.reply_to(), &sender.machine, mail.from, session)?
-            }
-            _ => None,
-        };
-        let exception = if is_approved {
-            Some(AccessException::Approval)
-        } else if mail.payload.kind == MessageKind::Message
-            && mail.payload.message.task_id.is_some()
-        {
-            Some(AccessException::TaskFollowUp)
-        } else {
-            reply_right.as_ref().map(ReplyRight::exception)
+        let exception = match (&reply, &session) {
+            _ if is_approved => Some(AccessException::Approval),
+            (Some(reply), Some(session)) => rules.reply_exception(reply, session)?,
+            (None, Some(session)) => self.follow_up_exception(rules, session)?,
+            (_, None) => None,
         };
 
         // Consent and the list come first, so that no refusal reveals which sessions exist.
@@ -122,16 +108,36 @@ impl Flow for ArrivingMail<'_> {
         let message = with_provenance(mail.raw, sender, mail.from);
         // A guest belongs to this device's person, but its text comes from a stranger.
         let class = if is_from_guest { ConsentClass::Guarded } else { class };
-        let asks = reply.map_or(reply_right.is_some(), |reply| reply.asks);
+        let is_free_reply = reply.is_some() && !is_approved && exception.is_some();
         Ok(Ok(AdmittedMail {
             session,
             class,
-            reply_right,
-            asks,
+            is_free_reply,
+            asks: reply.is_some_and(|reply| reply.asks),
             sends_receipt: !matches!(self.basis, ArrivalBasis::Answered),
             json: message.to_string(),
             message,
         }))
+    }
+}
+
+impl AccessRules<'_> {
+    /// Whether mail that needs approval only continues what its agent began, so that the person can show it to the
+    /// agent. A question, or a reply to an answer, is a new request instead.
+    pub(crate) fn is_plain_reply(
+        &self,
+        mail: &IncomingMail<'_>,
+        session: &SessionRow,
+    ) -> Result<bool, StoreError> {
+        if session.is_cli() || mail.payload.kind == MessageKind::Task {
+            return Ok(false);
+        }
+        let reply = ArrivingMail { mail, basis: ArrivalBasis::New }.as_reply(self, session)?;
+        Ok(mail.payload.message.task_id.is_some()
+            || reply.map_or(Ok(false), |reply| {
+                shares::is_answer(self.view, &reply.answered.id)
+                    .map(|is_persons| !is_persons && !reply.asks)
+            })?)
     }
 }
 
@@ -142,7 +148,7 @@ impl ArrivingMail<'_> {
         &self,
         rules: &AccessRules<'_>,
         session: &SessionRow,
-    ) -> Result<Option<IncomingReply<'_>>, StoreError> {
+    ) -> Result<Option<IncomingReply>, StoreError> {
         let mail = self.mail;
         let sender = &mail.envelope.from;
         if rules.is_own(&sender.person) || mail.payload.message.task_id.is_some() {
@@ -156,25 +162,33 @@ impl ArrivingMail<'_> {
         let extension = &mail.raw["message"]["metadata"][REPLY_EXTENSION];
         let is_automatic = extension["automatic"] == true;
         let is_awaited = awaited::expects_reply(rules.view, &answered.id)?;
-        let needs_turn = if is_awaited {
-            !guard::was_sent_unguarded(rules.view, &answered.id)? && !is_automatic
-        } else {
-            // A reply typed in a terminal to an agent's answer counts as a question, even if the sender's version does
-            // not mark it as one.
-            answered.reply_to.is_some()
-                && answered.to_agent.as_ref() == Some(mail.from)
-                && rules.is_terminal(&sender.device, mail.from)?
-        };
+        // A reply typed in a terminal to an agent's answer counts as a question, even if it is not marked as one.
+        let needs_turn = !is_awaited
+            && answered.reply_to.is_some()
+            && answered.to_agent.as_ref() == Some(mail.from)
+            && rules.is_terminal(&sender.device, mail.from)?;
         Ok(Some(IncomingReply {
-            from: Some(mail.from),
             earlier_replies: sent::count_unapproved_replies(rules.view, &answered.id)?,
             is_awaited,
             is_automatic,
-            is_text: is_text_message(mail.payload),
             asks: extension["required"].is_boolean()
                 || (needs_turn && mail.payload.wake && session.kind() == SessionKind::Agent),
             answered,
         }))
+    }
+
+    /// Lets a further message in a task pass if the agent has asked for it. An offer applies its own rules.
+    fn follow_up_exception(
+        &self,
+        rules: &AccessRules<'_>,
+        session: &SessionRow,
+    ) -> Result<Option<AccessException>, StoreError> {
+        let payload = self.mail.payload;
+        let (MessageKind::Message, Some(task)) = (payload.kind, &payload.message.task_id) else {
+            return Ok(None);
+        };
+        let passes = session.is_offer() || awaited::has_asked_requester(rules.view, task)?;
+        Ok(passes.then_some(AccessException::TaskFollowUp))
     }
 
     /// Returns the class with which the mail passes consent, or `None` if the person must decide.
@@ -194,14 +208,14 @@ impl ArrivingMail<'_> {
         };
         let is_approved = exception == Some(AccessException::Approval);
 
-        let class = match rules.access_with(exception, &sender, mail.to)?.at_most(earlier_class) {
+        let class = match rules.access_with(exception, &sender)?.at_most(earlier_class) {
             SenderAccess::Refused(code) => return Ok(Err(code)),
             access if is_approved || access == SenderAccess::Own => {
                 return Ok(Ok(access.class()));
             }
             // A share needs no approval, because `recipient_refusal` checks its list of askers.
             _ if session.is_some_and(SessionRow::is_share) => Some(ConsentClass::Guarded),
-            // The answer came from a share, a fresh conversation or the person. The open agent has not seen it, so a
+            // The answer came from a share or the person. The open agent has not seen it, so a
             // reply to it needs approval.
             _ if mail.reply_to().map_or(Ok(false), |id| shares::is_answer(rules.view, &id))? => {
                 None
@@ -272,16 +286,6 @@ impl Permit<'_, AdmittedMail> {
     /// Redirects the mail to `holder`, a session that its agent cannot read.
     pub(crate) fn withhold_in(&mut self, holder: SessionRow) {
         self.allowed.session = holder;
-    }
-
-    /// Gives the mail to a new conversation at its agent's address, in place of that agent.
-    pub(crate) fn redirect_to_fresh_answer(
-        &mut self,
-        cx: &mut TurnContext<'_, '_>,
-        settings: Ulid,
-    ) -> Result<(), StoreError> {
-        self.allowed.session = add_for_fresh_answer(cx, &self.session, settings)?;
-        Ok(())
     }
 }
 

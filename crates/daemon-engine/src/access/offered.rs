@@ -9,7 +9,6 @@ use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::json;
 use messaging_core::payload::MessagePayload;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::GuardExemption;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
@@ -18,11 +17,11 @@ use serde::Deserialize;
 use super::rules::ListedSession;
 use super::{AccessResult, AccessRules, Flow};
 use crate::agents::offers::OfferAccessPolicy;
+use crate::store::backlogs;
 use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::{self, ItemKind};
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{backlogs, guard};
 
 /// How long a task waits for the presence that shows whether a terminal sent it. A new mailbox's
 /// first task can arrive before that presence.
@@ -40,7 +39,7 @@ const ATTACHMENTS: &str = "this offer accepts attachments only from people whom 
 const NO_AGENTS: &str = "this offer accepts tasks only from a person's terminal; to admit agents, its owner must repeat `messaging offer add` with --agents";
 
 pub(crate) const NEEDS_ACT: &str =
-    "a task for an offer starts a worker that is not guarded, so allow it by itself, with --act";
+    "a task for an offer starts a worker with all its tools, so allow it by itself, with --act";
 
 const NOT_ON_AGENT_LIST: &str = "you may no longer use this offer";
 
@@ -166,8 +165,8 @@ pub(crate) fn is_allowed_to_act(
     view: &StoreReader<'_>,
     task: &TaskRow,
 ) -> Result<bool, StoreError> {
-    Ok(guard::facts_for_item(view, &task.request_id)?
-        .is_some_and(|facts| facts.exemption == Some(GuardExemption::Act)))
+    Ok(inbox::by_id(view, &task.request_id)?
+        .is_some_and(|item| item.state.approved == Some(Approved::Act)))
 }
 
 impl<'a> OfferRequest<'a> {

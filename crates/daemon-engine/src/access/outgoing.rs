@@ -12,7 +12,6 @@ use messaging_ipc::shapes::TaskRole;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::realm::EnvelopeRecipient;
-use crate::store::guard;
 use crate::store::inbox::InboxRow;
 use crate::store::outbox::OutboxRow;
 use crate::store::rooms::RoomKey;
@@ -162,9 +161,6 @@ pub(crate) fn check_sent(rules: &AccessRules<'_>, sent: &SentRow) -> CallResult<
         label: sent.to_label.clone(),
         agent: sent.to_agent.clone(),
     };
-    if !guard::was_sent_unguarded(rules.view, &sent.id)? {
-        check_guarded_mail(rules, &to, purpose)?;
-    }
     check_mail(rules, &from, &to, purpose, sent.reply_to)
 }
 
@@ -225,20 +221,6 @@ fn check_mail(
         return Err(CallError::with_reason(Code::Forbidden, Reason::NotOnAgentList));
     }
     check_scopes(rules, from, to, answered.map(|item| item.arrived_at))
-}
-
-/// Applies the further rules for what a guarded turn sends.
-pub(crate) fn check_guarded_mail(
-    rules: &AccessRules<'_>,
-    to: &EnvelopeRecipient,
-    purpose: MailPurpose,
-) -> CallResult<()> {
-    // Such a task could only reach the person's mailbox, which refuses tasks. The agent would then be shown that
-    // refusal as if it came from its own person.
-    if purpose == MailPurpose::TaskRequest && rules.is_own(&to.person) {
-        return Err(CallError::with_reason(Code::Refused, Reason::NoTasks));
-    }
-    Ok(())
 }
 
 fn check_unblocked(rules: &AccessRules<'_>, person: &PersonId) -> CallResult<()> {

@@ -2,8 +2,8 @@
 //! Spec: §6.9 "Evaluation"
 
 use messaging_core::consent::{
-    Arrived, ConsentClass, ConsentGrant, Decision, EffectiveChat, EffectivePolicy, Relation,
-    Sender, Subject, decide,
+    Arrived, AskLevel, ConsentClass, ConsentGrant, Decision, EffectiveChat, EffectivePolicy,
+    Levels, Relation, Sender, Subject, decide,
 };
 use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::time::Ms;
@@ -86,7 +86,27 @@ pub(crate) fn relation_and_policy(
         .collect();
     let has_grant = grant.is_some_and(|grant| !grant.is_clear());
     let relation = realm.relation(own, from, has_grant);
-    Ok((relation, EffectivePolicy::of(relation, grant, &channel_grants, now)))
+    let mut policy = EffectivePolicy::of(relation, grant, &channel_grants, now);
+    if let Some(grant) = grant
+        && grant.ask != levels_at(grant, now).ask
+    {
+        policy.ask = AskLevel::Request;
+    }
+    Ok((relation, policy))
+}
+
+/// Returns a grant's levels without what has expired.
+///
+/// Trust sets `ask: open`, which ends with it. Otherwise the requests of a person who is no longer trusted would go on
+/// reaching an agent unread, although nobody has chosen that.
+pub(crate) fn levels_at(grant: &ConsentGrant, now: Ms) -> Levels {
+    let levels = grant.levels();
+    match levels.trusted_until {
+        Some(until) if until <= now => {
+            Levels { trusted_until: None, ask: Some(AskLevel::Request), ..levels }
+        }
+        _ => levels,
+    }
 }
 
 /// Whether a grant is in effect, which requires its signer to be a current device of the

@@ -13,7 +13,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::{Approved, DelegationSummary, TaskRole};
+use messaging_ipc::shapes::{DelegationSummary, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 
@@ -22,11 +22,10 @@ use crate::access::reply::IncomingReply;
 use crate::access::sender_access::{AccessException, MailSender, SenderAccess};
 use crate::clients::lineage::{self, MessageCounterpart};
 use crate::store::inbox::{InboxRow, ItemKind};
-use crate::store::request_approvals::{ReplyRight, RequestApproval};
 use crate::store::sent::SentRow;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::SessionRow;
-use crate::store::{backlogs, inbox, request_approvals, sessions, tasks, waiting_mail};
+use crate::store::{backlogs, inbox, request_approvals, sent, sessions, tasks, waiting_mail};
 
 /// An item on its way from the inbox to its session's client or run.
 pub(crate) struct ReadingItem<'a>(pub(crate) &'a InboxRow);
@@ -116,20 +115,23 @@ impl AccessRules<'_> {
             return Ok(ItemRights::Refused);
         }
 
-        let approval = request_approvals::of_item(self.view, item)?;
-        let is_elsewhere =
-            !approval.as_ref().map_or(Ok(true), |approval| approval.is_for(self.view, session))?;
-        let exception = if is_elsewhere {
-            None
-        } else {
-            self.exception_for(item, session, approval, answered)?
+        let approval = request_approvals::get(self.view, &item.id)?;
+        let is_elsewhere = match (&approval, &answered) {
+            (Some(approval), _) => !approval.is_for(self.view, session)?,
+            (None, Some(question)) => item.state.is_awaited && !self.is_asker(question, session)?,
+            (None, None) => false,
+        };
+        let exception = match approval {
+            _ if is_elsewhere => None,
+            Some(_) => Some(AccessException::Approval),
+            None => self.exception_for(item, session, answered)?,
         };
         let is_approved = exception == Some(AccessException::Approval);
         let sender = MailSender { person: &item.from_person, chain: &chain };
         let access = if is_local && !is_approved {
             self.access_of_guest(item)?
         } else {
-            self.access_with(exception, &sender, &session.name)?
+            self.access_with(exception, &sender)?
         };
 
         Ok(match access.at_most(item.consent).class() {
@@ -147,47 +149,37 @@ impl AccessRules<'_> {
         })
     }
 
-    /// Returns the exception that still applies to a stored item, if any.
+    /// Returns the exception that still applies to a stored item without an approval, if any.
     fn exception_for(
         &self,
         item: &InboxRow,
         session: &SessionRow,
-        approval: Option<RequestApproval>,
         answered: Option<SentRow>,
     ) -> Result<Option<AccessException>, StoreError> {
-        let state = item.state;
-        Ok(match (approval, answered) {
-            _ if state.has_answered_call => Some(AccessException::Approval),
-            (Some(approval), _)
-                if approval.request == item.id || state.approved == Some(Approved::Act) =>
-            {
-                Some(AccessException::Approval)
-            }
-            (Some(approval), _) if !approval.covers_replies(self.now) => None,
-            (Some(_), _) if state.approved.is_some() => Some(AccessException::Approval),
-            (Some(_), _) => Some(AccessException::Reply),
-            _ if item.task_id.is_some() => {
-                (item.kind == ItemKind::Message).then_some(AccessException::TaskFollowUp)
-            }
-            (None, Some(answered)) => {
-                let reply = IncomingReply {
-                    from: item.from_agent.as_ref(),
-                    earlier_replies: waiting_mail::count_earlier_replies(
-                        self.view, &answered, item.seq,
-                    )?,
-                    is_awaited: state.is_awaited,
-                    is_automatic: state.is_awaited && inbox::is_automatic(self.view, &item.id)?,
-                    is_text: item.attachments == 0,
-                    asks: item.require_reply.is_some(),
-                    answered,
-                };
-                // An approval covers only the replies that were counted against it on arrival, and this reply was not.
-                self.reply_right(&reply, session)?
-                    .filter(|right| matches!(right, ReplyRight::Awaited | ReplyRight::Free))
-                    .map(|right| right.exception())
-            }
-            (None, None) => None,
-        })
+        if item.task_id.is_some() {
+            let passes =
+                item.kind == ItemKind::Message && (item.state.is_awaited || session.is_offer());
+            return Ok(passes.then_some(AccessException::TaskFollowUp));
+        }
+
+        let Some(answered) = answered else {
+            // The mailbox got it in place of an agent that has ended.
+            let is_inherited = session.is_cli() && item.state.is_awaited;
+            return Ok(is_inherited.then_some(AccessException::AwaitedAnswer));
+        };
+        let is_automatic = inbox::is_automatic(self.view, &item.id)?;
+        let earlier_replies = waiting_mail::count_earlier_replies(self.view, &answered, item.seq)?;
+        // At most one notice is marked as awaited. The others were counted when they passed.
+        let is_free_notice = is_automatic
+            && earlier_replies < sent::count_unapproved_replies(self.view, &answered.id)?;
+        let reply = IncomingReply {
+            earlier_replies,
+            is_awaited: item.state.is_awaited || is_free_notice,
+            is_automatic,
+            asks: item.require_reply.is_some(),
+            answered,
+        };
+        self.reply_exception(&reply, session)
     }
 
     /// Returns guarded access while the guest's session exists. A bridge ends that session when the person removes or

@@ -1,12 +1,11 @@
 //! Decides what counts as a reply, and which replies reach an agent without a new approval.
 //! Spec: §6.9 "Enforcement"
 //!
-//! If Bob's agent writes to Ada outside a guarded turn, her first five replies need no approval. These are *free
-//! replies*. If the agent wrote in a guarded turn, her replies depend on Bob's approval of the request that it was
-//! answering. Any other reply is treated as a new request.
+//! If Bob's agent asks Ada something, her first answer reaches the conversation that asked, without an approval. So do
+//! a few notices that the answer will be late. Any other reply to an agent is treated as a new request. A person's own
+//! mailbox takes any number of replies.
 
 use messaging_core::ids::{MachineId, SessionName, Ulid};
-use messaging_core::task::TaskState;
 use messaging_store::StoreError;
 
 use super::AccessRules;
@@ -16,16 +15,14 @@ use crate::clients::sessions::mailbox;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
 use crate::store::kept_mail::MailTable;
-use crate::store::request_approvals::{self, ReplyRight, RequestApproval};
 use crate::store::sent::SentRow;
 use crate::store::sessions::SessionRow;
 use crate::store::{
-    awaited, conversations, guard, inbox, kept_mail, mail_copies, reminders, shares,
+    awaited, conversations, inbox, kept_mail, mail_copies, reminders, sessions, shares,
 };
 
-/// How many replies to one message of an agent need no approval. An approval for which follow-ups were not offered
-/// covers the same number in total, however many answers the agent sends.
-pub(crate) const FREE_REPLIES: u32 = 5;
+/// How many automatic notices about one message of an agent need no approval. Their sender sets that mark.
+const FREE_NOTICES: u64 = 5;
 
 /// A stored message, which a later one names in its `replyTo`.
 struct EarlierMessage<'a> {
@@ -36,29 +33,17 @@ struct EarlierMessage<'a> {
 }
 
 /// The facts about a reply that decide whether it needs approval.
-pub(crate) struct IncomingReply<'a> {
+pub(crate) struct IncomingReply {
     /// The agent's message to which it replies.
     pub(crate) answered: SentRow,
-    pub(crate) from: Option<&'a SessionName>,
-    /// How many earlier replies to the same message count towards [`FREE_REPLIES`].
+    /// How many earlier replies to the same message have needed no approval.
     pub(crate) earlier_replies: u64,
     /// Whether the agent still waits for an answer.
     pub(crate) is_awaited: bool,
     /// Whether the reply says that a daemon wrote it.
     pub(crate) is_automatic: bool,
-    pub(crate) is_text: bool,
     /// Whether it counts as a question, which the agent needs a turn to answer.
     pub(crate) asks: bool,
-}
-
-impl ReplyRight {
-    pub(super) fn exception(&self) -> AccessException {
-        match self {
-            Self::Awaited => AccessException::AwaitedAnswer,
-            Self::FollowUp(_) => AccessException::Approval,
-            Self::Free | Self::Quiet(_) => AccessException::Reply,
-        }
-    }
 }
 
 impl AccessRules<'_> {
@@ -126,94 +111,47 @@ impl AccessRules<'_> {
         Ok(is_reply.then_some(item))
     }
 
-    /// Returns why a reply needs no new approval, or `None` if it counts as a new request.
-    pub(super) fn reply_right(
+    /// Returns why a reply needs no approval, or `None` if it counts as a new request.
+    pub(super) fn reply_exception(
         &self,
-        reply: &IncomingReply<'_>,
+        reply: &IncomingReply,
         session: &SessionRow,
-    ) -> Result<Option<ReplyRight>, StoreError> {
+    ) -> Result<Option<AccessException>, StoreError> {
         let answered = &reply.answered;
         let question =
             answered.reply_to.map(|id| inbox::by_id(self.view, &id)).transpose()?.flatten();
-        if question.as_ref().is_some_and(|question| question.state.is_declined)
+        if question.is_some_and(|question| question.state.is_declined)
             || shares::is_answer(self.view, &answered.id)?
+            || reminders::is_automatic(self.view, &answered.id)?
         {
             return Ok(None);
         }
 
-        let is_own_work = guard::was_sent_unguarded(self.view, &answered.id)?
-            && !reminders::is_automatic(self.view, &answered.id)?;
-        let is_among_first = reply.earlier_replies < FREE_REPLIES.into();
-        let free =
-            (is_own_work && (is_among_first || session.is_cli())).then_some(ReplyRight::Free);
-        if is_own_work && reply.is_awaited {
-            return Ok(if is_among_first && !reply.is_automatic {
-                Some(ReplyRight::Awaited)
-            } else {
-                free
-            });
-        }
-
-        let (Some(question), false) = (question, session.is_cli()) else { return Ok(free) };
-        Ok(match request_approvals::of_item(self.view, &question)? {
-            None if question.state.approval.is_some() => None,
-            Some(approval) if approval.until.is_some() || !is_own_work => {
-                self.right_under_approval(reply, approval, session)?
-            }
-            _ => free,
+        let is_awaited_here = reply.is_awaited && self.is_asker(answered, session)?;
+        Ok(if !session.is_cli() && !is_awaited_here {
+            None
+        } else if reply.is_awaited && !reply.is_automatic {
+            Some(AccessException::AwaitedAnswer)
+        } else {
+            (session.is_cli() || reply.earlier_replies < FREE_NOTICES)
+                .then_some(AccessException::Reply)
         })
     }
 
-    /// Returns a follow-up right for a text message whose `replyTo` names the request of a completed task, if the
-    /// approval of that task still has follow-ups.
-    pub(super) fn follow_up_to_task(
+    /// Whether `session` has the conversation that sent a message. After `/clear`, or in a window that has only taken
+    /// over its address, the agent knows nothing of the question.
+    pub(super) fn is_asker(
         &self,
-        reply_to: Option<Ulid>,
-        device: &MachineId,
-        from: &SessionName,
+        message: &SentRow,
         session: &SessionRow,
-    ) -> Result<Option<ReplyRight>, StoreError> {
-        let Some(request) = reply_to else { return Ok(None) };
-        let Some(approval) = request_approvals::get(self.view, &request)? else { return Ok(None) };
-        let is_covered = approval.device == *device
-            && approval.agent == *from
-            && approval.address == session.name
-            && approval.follow_ups > 0
-            && approval.covers_replies(self.now)
-            && approval.is_for(self.view, session)?
-            && conversations::open(self.view, session)?.is_some()
-            && inbox::by_id(self.view, &request)?
-                .is_some_and(|item| item.task_ended == Some(TaskState::Completed));
-        Ok(is_covered.then_some(ReplyRight::FollowUp(approval)))
-    }
-
-    /// Returns how an approval covers a reply: as a follow-up that wakes the agent, as a quiet reply, or not at all.
-    fn right_under_approval(
-        &self,
-        reply: &IncomingReply<'_>,
-        approval: RequestApproval,
-        session: &SessionRow,
-    ) -> Result<Option<ReplyRight>, StoreError> {
-        let is_from_asker =
-            approval.device == reply.answered.to_device && reply.from == Some(&approval.agent);
-        if !is_from_asker
-            || !approval.covers_replies(self.now)
-            || !approval.is_for(self.view, session)?
-        {
-            return Ok(None);
+    ) -> Result<bool, StoreError> {
+        if let Some(asker) = awaited::asker(self.view, &message.id)? {
+            return Ok(conversations::reported(self.view, session.id)? == Some(asker));
         }
 
-        let limits_follow_ups = approval.until.is_some();
-        Ok(
-            if limits_follow_ups
-                && (!reply.is_text || conversations::open(self.view, session)?.is_none())
-            {
-                None
-            } else if limits_follow_ups && reply.asks {
-                (approval.follow_ups > 0).then_some(ReplyRight::FollowUp(approval))
-            } else {
-                (approval.quiet_replies > 0).then_some(ReplyRight::Quiet(approval))
-            },
-        )
+        let author = message.session.map(|id| sessions::get(self.view, id)).transpose()?.flatten();
+        let Some(author) = author else { return Ok(false) };
+        Ok(conversations::current(self.view, author.id)?
+            == conversations::current(self.view, session.id)?)
     }
 }

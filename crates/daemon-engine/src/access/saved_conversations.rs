@@ -33,8 +33,6 @@ impl AccessRules<'_> {
         let purpose = conversation_purposes::get(self.view, session.id)?;
         Ok(if !is_own_window {
             Some(WhyRefusal::NotOwnWindow)
-        } else if !self.config.enforces_guard {
-            Some(WhyRefusal::GuardAdvises)
         } else if !session.hooks || conversations::current(self.view, session.id)?.is_placeholder()
         {
             Some(WhyRefusal::Unknown)

@@ -5,11 +5,10 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::{Arrived, AskLevel, ConsentClass, Decision, EffectiveChat};
-use messaging_core::ids::{MachineId, PersonId, SessionName};
+use messaging_core::ids::{MachineId, PersonId};
 use messaging_store::StoreError;
 
 use super::AccessRules;
-use crate::store::exposures;
 
 /// How a sender's mail to an agent is treated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,11 +25,11 @@ pub(crate) enum SenderAccess {
 pub(crate) enum AccessException {
     /// The person has allowed it.
     Approval,
-    /// It is the first answer to what the agent asked outside a guarded turn. Even a block lets it through.
+    /// It is the first answer to what the agent asked. Even a block lets it through.
     AwaitedAnswer,
-    /// It is one of the replies that need no approval.
+    /// It is a reply for the person's mailbox, or a notice about an answer that the agent waits for.
     Reply,
-    /// It is a further message in a task that the agent already has.
+    /// It answers the agent's question about a task, or follows up an offer's task.
     TaskFollowUp,
 }
 
@@ -61,13 +60,12 @@ impl SenderAccess {
 }
 
 impl AccessRules<'_> {
-    /// Returns how a new request from `sender` to the agent `reader` is treated.
+    /// Returns how a new request from `sender` to an agent is treated.
     pub(super) fn sender_access(
         &self,
         sender: &MailSender<'_>,
-        reader: &SessionName,
     ) -> Result<SenderAccess, StoreError> {
-        self.access_for(&Arrived::Ask { chain: sender.chain }, sender, reader)
+        self.access_for(&Arrived::Ask { chain: sender.chain }, sender)
     }
 
     /// Returns a message's access once an approval, or an exception for replies, is applied.
@@ -75,7 +73,6 @@ impl AccessRules<'_> {
         &self,
         exception: Option<AccessException>,
         sender: &MailSender<'_>,
-        reader: &SessionName,
     ) -> Result<SenderAccess, StoreError> {
         let applies = match exception {
             None => false,
@@ -86,10 +83,10 @@ impl AccessRules<'_> {
             }
         };
         if !applies {
-            return self.sender_access(sender, reader);
+            return self.sender_access(sender);
         }
 
-        Ok(match self.access_for(&Arrived::Answer { chain: sender.chain }, sender, reader)? {
+        Ok(match self.access_for(&Arrived::Answer { chain: sender.chain }, sender)? {
             SenderAccess::NeedsApproval if exception == Some(AccessException::Approval) => {
                 SenderAccess::Guarded
             }
@@ -101,20 +98,31 @@ impl AccessRules<'_> {
         &self,
         what: &Arrived<'_>,
         sender: &MailSender<'_>,
-        reader: &SessionName,
     ) -> Result<SenderAccess, StoreError> {
         Ok(match self.consent(sender.person, what)? {
             Decision::Refuse(code) => SenderAccess::Refused(code),
             Decision::Hold => SenderAccess::NeedsApproval,
             Decision::Deliver { class: ConsentClass::Own, .. } => SenderAccess::Own,
             Decision::Deliver { class: ConsentClass::Trusted, .. } => SenderAccess::Trusted,
-            // After the guard has ended a turn, the conversation may hold private text. Guarded mail then needs
-            // approval, even if it is a reply or its sender has a standing permission.
-            Decision::Deliver { .. } if exposures::of_agent(self.view, reader)?.is_some() => {
+            // Trust opens the door for this sender, but not for the people whose request they pass on.
+            Decision::Deliver { .. } if self.passes_on_untrusted_request(sender)? => {
                 SenderAccess::NeedsApproval
             }
             Decision::Deliver { .. } => SenderAccess::Guarded,
         })
+    }
+
+    fn passes_on_untrusted_request(&self, sender: &MailSender<'_>) -> Result<bool, StoreError> {
+        if sender.chain.is_empty() || self.class_of(sender.person)? != ConsentClass::Trusted {
+            return Ok(false);
+        }
+        for name in sender.chain {
+            let Ok(person) = PersonId::parse(name) else { return Ok(true) };
+            if self.class_of(&person)? == ConsentClass::Guarded {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether another device has left the realm. One that only got new keys has not.

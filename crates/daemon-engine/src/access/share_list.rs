@@ -13,16 +13,14 @@ use crate::store::sessions::SessionRow;
 use crate::store::shares::{self, ShareAskers};
 
 impl AccessRules<'_> {
-    /// Whether a share, or a fresh conversation, may answer a person now.
+    /// Whether a share may answer a person now.
     pub(super) fn share_serves(
         &self,
         share: &SessionRow,
         asker: &PersonId,
     ) -> Result<bool, StoreError> {
         let Some(policy) = shares::policy(self.view, share.id)? else { return Ok(false) };
-        let is_shared = policy
-            .askers
-            .is_none_or(|askers| share.closed_at.is_none() && is_listed(self, &askers, asker));
+        let is_shared = share.closed_at.is_none() && is_listed(self, &policy.askers, asker);
         let is_refused =
             matches!(self.consent(asker, &Arrived::Ask { chain: &[] })?, Decision::Refuse(_));
         Ok(is_shared && !is_refused && self.lists_admit_mail(asker, &[], share, false)?)

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use messaging_core::ids::Ulid;
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
+use messaging_ipc::held::CONFIRM_TOOL;
 use messaging_ipc::latest::{self, Approval};
 use messaging_ipc::params::activity::{Dialog, Digest};
 use messaging_ipc::results::activity::Decision;
@@ -111,14 +112,6 @@ pub(crate) fn check_answers(view: &Approval, allow: bool, answers: usize) -> Res
 }
 
 impl PendingPrompt {
-    /// Describes the call in a worker's result, which must not carry a guarded turn's text.
-    fn describe_for_parent(&self) -> String {
-        match self.view.sender_name() {
-            Some(sender) => format!("a call for {sender}"),
-            None => describe_tool_call(&self.view),
-        }
-    }
-
     /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
     /// daemon.
     fn answer_hook(&mut self, cx: &mut TurnContext<'_, '_>, decision: &latest::Decision) {
@@ -129,6 +122,11 @@ impl PendingPrompt {
         self.view.can_always = false;
         self.view.can_deny = false;
         self.view.in_terminal = true;
+    }
+
+    /// Whether it is Claude Code's dialog about a held message, which is listed and notified in its place.
+    fn is_confirmation(&self) -> bool {
+        self.call.tool.as_untrusted().ends_with(CONFIRM_TOOL)
     }
 
     fn is_waited_for_by(&self, is_its: impl Fn(&ReplyHandle) -> bool) -> bool {
@@ -143,6 +141,11 @@ impl PermissionPrompts {
 
     pub(crate) fn open(&self) -> &[PendingPrompt] {
         &self.open
+    }
+
+    /// Lists the prompts that the person is shown.
+    pub(crate) fn listed(&self) -> impl Iterator<Item = &PendingPrompt> {
+        self.open.iter().filter(|prompt| !prompt.is_confirmation())
     }
 
     pub(crate) const fn ended_prompt_ids(&self) -> &VecDeque<Ulid> {
@@ -161,7 +164,10 @@ impl PermissionPrompts {
 
     /// Adds a prompt. If no hook waits for it and the agent shows no dialog for it, it has already
     /// been refused, and is only recorded in its worker's history.
-    pub(crate) fn add(&mut self, prompt: PendingPrompt) {
+    pub(crate) fn add(&mut self, mut prompt: PendingPrompt) {
+        if prompt.is_confirmation() {
+            prompt.notify_at = None;
+        }
         if prompt.waiter.is_some() || prompt.dialog != Dialog::Never {
             self.open.push(prompt);
             self.version += 1;
@@ -170,7 +176,7 @@ impl PermissionPrompts {
                 .entry(prompt.session)
                 .or_default()
                 .unanswered
-                .push(&prompt.describe_for_parent());
+                .push(&describe_tool_call(&prompt.view));
         }
     }
 
@@ -188,8 +194,17 @@ impl PermissionPrompts {
                     .entry(prompt.session)
                     .or_default()
                     .denied
-                    .push(&prompt.describe_for_parent());
+                    .push(&describe_tool_call(&prompt.view));
             }
+        }
+    }
+
+    /// Has a session's hooks close Claude Code's dialogs about held messages, because the person has decided elsewhere.
+    pub(crate) fn close_confirmations(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) {
+        let is_confirmation =
+            |prompt: &PendingPrompt| prompt.session == session && prompt.is_confirmation();
+        for mut prompt in self.remove_matching(is_confirmation) {
+            prompt.answer_hook(cx, &Decision::Allow.into());
         }
     }
 
@@ -270,7 +285,7 @@ impl PermissionPrompts {
             self.version += 1;
             if prompt.is_workers {
                 let history = self.workers.entry(prompt.session).or_default();
-                history.unanswered.push(&prompt.describe_for_parent());
+                history.unanswered.push(&describe_tool_call(&prompt.view));
                 history.timed_out_at = Some(cx.wall());
             }
         }

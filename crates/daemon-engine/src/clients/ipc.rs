@@ -284,11 +284,26 @@ impl IpcConnections {
         }) && !self.is_in_agents_shell(conn)
     }
 
+    /// Whether a client on the agent socket may be the person's own program, because nothing shows that an agent
+    /// started it, and its origin is visible.
+    pub(crate) fn may_be_persons_program(&self, conn: ConnId) -> bool {
+        self.connections.get(&conn).is_some_and(|IpcConnectionState { lineage, .. }| {
+            !lineage.shows_agent && (lineage.has_terminal || lineage.host.is_some())
+        })
+    }
+
     /// Whether any connection holds the session's key.
     pub(crate) fn is_session_bound(&self, row: &SessionRow) -> bool {
         self.connections.values().any(|connection| {
             let held = connection.held.get(&row.key_hash);
             held.is_some_and(|held| held.session == row.id && !held.has_lapsed)
+        })
+    }
+
+    /// Whether another connection than `conn` holds the session's key.
+    pub(crate) fn is_bound_elsewhere(&self, conn: ConnId, row: &SessionRow) -> bool {
+        self.connections.iter().any(|(other, connection)| {
+            *other != conn && connection.held.contains_key(&row.key_hash)
         })
     }
 

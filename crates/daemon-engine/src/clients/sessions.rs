@@ -34,7 +34,7 @@ use crate::store::inbox::InboxEvent;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
-use crate::store::{exposures, groups, inbox, news, notes};
+use crate::store::{groups, inbox, news, notes};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ProcessId;
 use names::{choose_name, evict_if_at_limit, first_available_name};
@@ -225,11 +225,6 @@ fn transfer_to_successor(
 ) -> Result<(), StoreError> {
     let from = old.id;
     sessions::transfer_work(cx.tx, from, to, cx.now.wall.minus(KEPT_MS))?;
-    // The new window may continue the conversation under another id. An empty one says so.
-    if let Some(exposure) = exposures::get(cx.tx, from)? {
-        exposures::set(cx.tx, to, exposure)?;
-    }
-
     sessions::set_about(cx.tx, to, old.about.as_deref())?;
     let name_held_since = sessions::name_held_since(cx.tx, from)?;
     sessions::set_held_since(cx.tx, to, name_held_since)?;
@@ -243,8 +238,6 @@ fn transfer_to_successor(
 
 /// Deletes an ended session's news, groups, allow list, description and note.
 fn delete_session_data(cx: &mut TurnContext<'_, '_>, session: SessionId) -> Result<(), StoreError> {
-    exposures::delete(cx.tx, session)?;
-
     news::clear(cx.tx, session)?;
     groups::remove(cx.tx, None, session)?;
     crate::store::allowed::delete_for_session(cx.tx, session)?;

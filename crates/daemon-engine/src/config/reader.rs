@@ -74,7 +74,6 @@ impl<'a> ConfigReader<'a> {
                 "off" => CollisionPolicy::Off,
                 _ => CollisionPolicy::Stop,
             },
-            enforces_guard: self.read_keyword(key::GUARD_MODE) != "advise",
             shows_window_lines: self.read_bool(key::WINDOW_LINE),
             shows_window_forms: self.read_bool(key::WINDOW_FORM),
             max_file_bytes: self.read_limit(key::MAX_FILE_BYTES).unwrap_or(file::MAX_BYTES),

@@ -151,8 +151,6 @@ settings! {
     /// What happens before an agent changes [another's uncommitted work](../users/groups.md#stop-agents-from-overwriting-each-other): `stop` refuses the call
     /// once, and `tell` only informs both.
     COLLISIONS = "collisions", r#""stop""#, Words(&["stop", "tell", "off"]);
-    /// Whether hooks enforce [guarded turns](../users/guard.md). With `advise` the model is only told the rules.
-    GUARD_MODE = "guard.mode", r#""enforce""#, Words(&["enforce", "advise"]);
     /// Whether an agent's window shows [a line](window.md#the-line) for each request and follow-up.
     WINDOW_LINE = "window.line", "true", Switch;
     /// Whether you can allow a question in [a form](window.md#the-form) in Claude Code.

@@ -26,7 +26,7 @@ use crate::people::browsers::PairedBrowserRecord;
 use crate::people::notices::{self, NewAlert};
 
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{history_links, kv, notices as notice_rows, unconfirmed};
+use crate::store::{history_links, kv, notices as notice_rows, send_grants, unconfirmed};
 use crate::turn::ctx::{TurnContext, split_refusal};
 
 /// The key of each offer in `offers.json`.
@@ -144,6 +144,12 @@ fn turn_off_access(
         cx,
         NewAlert::new(format!("restored_{}", cx.wall().0), text, cx.wall()),
     )?;
+
+    if !send_grants::all(cx.tx)?.is_empty() {
+        let text = "Since a restore, all that your agents write to untrusted people waits for you. See `messaging grant review`.";
+        let source = format!("restored_send_{}", cx.wall().0);
+        notices::alert(engine, cx, NewAlert::new(source, text.to_owned(), cx.wall()))?;
+    }
 
     for id in take_list::<MachineId>(cx.tx, kv::SNAPSHOT_APPROVERS)? {
         let device = approvers::other_own_device(engine, &id);

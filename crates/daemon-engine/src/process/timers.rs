@@ -4,6 +4,7 @@
 use messaging_core::time::Mono;
 use messaging_store::{StoreError, StoreReader};
 
+use crate::agents::held_messages;
 use crate::agents::stages;
 use crate::agents::tasks::{endings, executor, resend_missed};
 use crate::clients::sessions::kept;
@@ -91,6 +92,9 @@ pub(crate) fn run_due(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     let now = cx.mono();
+    if engine.timers.minute <= now {
+        super::upgrade::take_back_guarded_access(engine, cx)?;
+    }
     let may_expire = engine.clock.may_expire();
     if may_expire && std::mem::take(&mut engine.timers.postponed) {
         engine.timers.minute = now;
@@ -108,6 +112,7 @@ pub(crate) fn run_due(
         engine.timers.postponed |= !may_expire;
         super::restore::finish_interrupted(engine, cx)?;
         notices::alert_failed_uploads(engine, cx)?;
+        held_messages::notify_of_unconfirmed(engine, cx)?;
         outbox::release_future_retries(&mut engine.outbox, cx)?;
         kept::expire_sessions(engine, cx)?;
         history::schedule_if_linked(&mut engine.history, cx)?;
@@ -181,6 +186,7 @@ pub(crate) fn sweep_chats(
 fn expire(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     outbox::expire(engine, cx)?;
     holds::expire(engine, cx)?;
+    held_messages::expire(cx)?;
     grants::warn_expiring_trust(engine, cx)?;
     crate::resending::renewal::run_due(engine, cx)?;
     stages::expire(engine, cx)?;

@@ -14,6 +14,22 @@ pub(crate) fn expect_reply(tx: &mut StoreTx<'_>, sent: &Ulid) -> Result<(), Stor
     tx.execute("UPDATE sent SET wakes = 2 WHERE id = ?1", params![sent.as_str()]).map(drop)
 }
 
+/// Records the harness's id of the conversation that wrote a message.
+pub(crate) fn set_asker(
+    tx: &mut StoreTx<'_>,
+    sent: &Ulid,
+    conversation: &str,
+) -> Result<(), StoreError> {
+    let sql = "UPDATE sent SET conversation = ?2 WHERE id = ?1";
+    tx.execute(sql, params![sent.as_str(), conversation]).map(drop)
+}
+
+/// Returns that id, if the conversation had reported one.
+pub(crate) fn asker(view: &StoreReader<'_>, sent: &Ulid) -> Result<Option<String>, StoreError> {
+    let sql = "SELECT conversation FROM sent WHERE id = ?1";
+    Ok(view.row(sql, params![sent.as_str()], |row| row.get(0))?.flatten())
+}
+
 /// Whether a sent message still earns a wake.
 pub(crate) fn expects_reply(view: &StoreReader<'_>, sent: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent WHERE id = ?1 AND wakes > 0";
@@ -67,6 +83,12 @@ pub(crate) fn has_repeated_question(
 /// Whether the requester has yet to answer a task's question.
 pub(crate) fn has_open_question(view: &StoreReader<'_>, task: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM tasks WHERE id = ?1 AND role = 'requester' AND questions > 0";
+    Ok(view.row(sql, params![task.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Whether this device has asked the requester of a task a question that has no answer yet.
+pub(crate) fn has_asked_requester(view: &StoreReader<'_>, task: &Ulid) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM tasks WHERE id = ?1 AND role = 'executor' AND questions > 0";
     Ok(view.row(sql, params![task.as_str()], |_| Ok(()))?.is_some())
 }
 

@@ -26,7 +26,6 @@ pub(crate) struct ConversationPurpose {
 pub(crate) enum PurposeEvent {
     ColleaguesMessageShown { is_untrusted_request: bool },
     NewsShown,
-    GuardedTurn,
     TurnEnded,
     Prompted,
     WorkerStarted { is_for_colleague: bool },
@@ -58,7 +57,7 @@ pub(crate) fn apply(
         PurposeEvent::NewsShown => purpose.is_in_that_turn = purpose.serves_colleague,
         PurposeEvent::TurnEnded => purpose.is_in_that_turn = false,
         PurposeEvent::Prompted => purpose.serves_colleague = purpose.is_in_that_turn,
-        PurposeEvent::GuardedTurn | PurposeEvent::WorkerStarted { is_for_colleague: true } => {
+        PurposeEvent::WorkerStarted { is_for_colleague: true } => {
             purpose.has_colleagues_text = true
         }
         PurposeEvent::WorkerStarted { is_for_colleague: false } => purpose.is_own_worker = true,
@@ -97,7 +96,7 @@ pub(crate) fn inherit_all(tx: &mut StoreTx<'_>, session: SessionId) -> Result<()
     Ok(())
 }
 
-/// Lists the ids of the conversations that have a colleague's text, whether or not a guard ran.
+/// Lists the ids of the conversations that have a colleague's text.
 pub(crate) fn with_colleagues_text(view: &StoreReader<'_>) -> Result<Vec<String>, StoreError> {
     reported_ids(view, "SELECT conversation FROM conversation_purposes WHERE has_colleagues_text")
 }

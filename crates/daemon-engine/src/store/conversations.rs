@@ -1,5 +1,5 @@
 //! Tracks which conversation of a harness has each session.
-//! Spec: §11 "Guarded turns"
+//! Spec: §11 "Held messages"
 
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::jcs;
@@ -39,6 +39,14 @@ pub(crate) fn current(
     view.row(sql, [session.0], |row| row.get(0).map(ConversationId))?.ok_or(StoreError::Other)
 }
 
+/// Returns the harness's id of that conversation, if a hook has reported it.
+pub(crate) fn reported(
+    view: &StoreReader<'_>,
+    session: SessionId,
+) -> Result<Option<String>, StoreError> {
+    Ok(current(view, session)?.as_reported().map(str::to_owned))
+}
+
 /// Returns a session's conversation, unless that has ended or its window is closed.
 pub(crate) fn open(
     view: &StoreReader<'_>,
@@ -65,11 +73,8 @@ pub(crate) fn set(
         params![session.0, next.0],
     )?;
     if last.is_placeholder() && !next.is_placeholder() {
-        for table in ["request_approvals", "guarded_senders"] {
-            let sql =
-                format!("UPDATE OR IGNORE {table} SET conversation = ?2 WHERE conversation = ?1");
-            tx.execute(&sql, [&last.0, &next.0])?;
-        }
+        let sql = "UPDATE request_approvals SET conversation = ?2 WHERE conversation = ?1";
+        tx.execute(sql, [&last.0, &next.0])?;
         conversation_purposes::rename(tx, &last, next)?;
     }
     Ok(true)

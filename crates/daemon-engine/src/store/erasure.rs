@@ -62,7 +62,6 @@ pub(crate) fn erase_received(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Stor
             "DELETE FROM kept_mail WHERE source = 'inbox' AND id = ?1",
             "DELETE FROM held WHERE id = ?1",
             "DELETE FROM contact_requests WHERE id = ?1",
-            "DELETE FROM stopped_calls WHERE request = ?1",
             "DELETE FROM notices WHERE id IN ('m_' || ?1, 'r_' || ?1)",
         ],
     )

@@ -7,8 +7,8 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
-use super::guard_rule::{IS_GUARDED, MAY_WAKE};
 use super::inbox::{self, COLUMNS, InboxRow};
+use super::item_rules::{IS_GUARDED, MAY_WAKE};
 use super::reminders::AnswerDelayReason;
 use super::sent::SentRow;
 use super::sessions::SessionId;
@@ -26,8 +26,6 @@ pub(crate) struct OpenRequestRow {
     pub(crate) is_for_peer_turn: bool,
     /// Whether the agent has responded to this message of a task.
     pub(crate) is_reported: bool,
-    /// Whether the guard has stopped a call for it.
-    pub(crate) has_stopped_call: bool,
     /// The delay that its sender was told of.
     pub(crate) delay: Option<AnswerDelayReason>,
 }
@@ -90,7 +88,7 @@ pub(crate) fn open_requests(
            stage = 'delivered' AND NOT pointed AND {IS_GUARDED} AND wake_hint AND NOT {MAY_WAKE} AND exp > ?1
              AND EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL AND state = 'idle'
                AND (hooks OR kept_at IS NOT NULL) AND NOT is_worker) AS lacks_approval,
-           {} AS is_for_peer_turn, denied IS NOT NULL AS has_stopped_call, reported > 0 AS is_reported, coalesce(told, '') AS delay
+           {} AS is_for_peer_turn, reported > 0 AS is_reported, coalesce(told, '') AS delay
          FROM inbox WHERE seq IN ({selection}) ORDER BY seq",
         inbox::for_peer_turn_sql()
     );
@@ -101,7 +99,6 @@ pub(crate) fn open_requests(
             is_reported: row.get("is_reported")?,
             lacks_approval: row.get("lacks_approval")?,
             is_for_peer_turn: row.get("is_for_peer_turn")?,
-            has_stopped_call: row.get("has_stopped_call")?,
             delay: AnswerDelayReason::parse(&row.get::<_, String>("delay")?),
         })
     })

@@ -241,7 +241,7 @@ pub(crate) fn mark_all_unsynced(tx: &mut StoreTx<'_>) -> Result<(), StoreError> 
     Ok(())
 }
 
-fn subject_key(subject: &Subject) -> String {
+pub(super) fn subject_key(subject: &Subject) -> String {
     match subject {
         Subject::Person(person) => format!("person:{person}"),
         Subject::Channel(channel) => format!("channel:{channel}"),

@@ -64,6 +64,9 @@ pub(crate) struct HeldRequestSummary {
     /// Whether it has anything but text.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_attachments: bool,
+    /// Whether it replies to its agent, and asks for no answer.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_reply: bool,
     /// The request's verified delegation chain.
     pub(crate) chain: Option<DelegationSummary>,
     /// The pre-filter's warnings.
@@ -75,9 +78,6 @@ pub(crate) struct HeldRequestSummary {
     /// Whether they also told the agent to carry it out.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) acts: bool,
-    /// The settings of the fresh answer that they chose.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fresh: Option<Ulid>,
     /// Why the judge held it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) reason: Option<String>,

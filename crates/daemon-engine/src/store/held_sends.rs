@@ -1,27 +1,55 @@
-//! `held_sends`: what an agent wanted to send, kept as its call until the person allows or denies it.
-//! Spec: §11 "Guarded turns"
+//! `held_sends`: what an agent wanted to send, kept as its call until the person has seen it.
+//! Spec: §11 "Held messages"
+//!
+//! A message that leaves as it was written is deleted here. Any other keeps its row for a week, with an outcome, so
+//! that its agent can learn what happened.
 
+use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{self, HoldCause};
+use messaging_ipc::held::{DraftBasis, HeldOutcome};
+use messaging_ipc::latest::HoldCause;
+use messaging_ipc::params::msg::Send;
 use messaging_ipc::params::task::Update;
-use messaging_store::{StoreError, StoreReader, StoreTx, params};
+use messaging_ipc::shapes::Waiting;
+use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::columns::{ColumnReader, ColumnResult};
+use super::sessions::SessionId;
 use super::stalled::OPEN;
-use crate::store::columns::ColumnReader;
-use crate::store::sessions::SessionId;
 
 /// A held call, without its parameters.
 pub(crate) struct HeldSend {
+    /// Also the id of the envelope or chat message, once it is sent.
     pub(crate) id: Ulid,
     pub(crate) session: SessionId,
     pub(crate) agent: SessionName,
     /// The message or the task's request that it answers.
     pub(crate) answers: Option<Ulid>,
+    /// When it was held, or got its outcome.
     pub(crate) at: Ms,
     pub(crate) summary: HeldSendSummary,
+    /// `None` while it waits.
+    pub(crate) outcome: Option<HeldOutcome>,
+}
+
+impl HeldSend {
+    /// Returns its stage, code and cause of waiting, or `None` if it has left.
+    pub(crate) fn delivery(&self) -> Option<(Stage, Option<Code>, Option<Waiting>)> {
+        match self.outcome {
+            None => Some((Stage::Accepted, None, Some(Waiting::FOR_PERSON))),
+            Some(HeldOutcome::Discarded) => Some((Stage::Rejected, Some(Code::Declined), None)),
+            Some(HeldOutcome::Expired) => Some((Stage::Expired, None, None)),
+            Some(HeldOutcome::Edited) => None,
+        }
+    }
+
+    pub(crate) fn is_draft(&self) -> bool {
+        self.summary.cause == HoldCause::Draft
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -29,10 +57,18 @@ pub(crate) struct HeldSendSummary {
     pub(crate) cause: HoldCause,
     /// The recipient, as the person is shown it.
     pub(crate) recipient: String,
+    /// The recipient, as the agent is told it: a full address, a person or a channel.
+    pub(crate) to: String,
     /// `None` for a channel.
     pub(crate) person: Option<PersonId>,
     pub(crate) recipient_agent: Option<SessionName>,
-    pub(crate) is_task: bool,
+    /// The id of the task that it requests.
+    pub(crate) new_task: Option<Ulid>,
+    /// Whether its agent waits for an answer.
+    pub(crate) asks: bool,
+    /// The harness's id of the conversation that wrote it.
+    pub(crate) conversation: Option<String>,
+    pub(crate) is_headless: bool,
     pub(crate) preview: String,
 }
 
@@ -40,50 +76,100 @@ pub(crate) struct HeldSendSummary {
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum HeldCall {
-    Send(Box<latest::Send>),
+    Send(Box<Send>),
     TaskUpdate(Box<Update>),
+    /// A drafted answer, which is sent as the person's.
+    Draft {
+        text: String,
+        basis: DraftBasis,
+    },
 }
 
-/// Lists them, oldest first. A task that has ended meanwhile takes no more reports.
-pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<HeldSend>, StoreError> {
-    let sql = format!(
-        "SELECT id, session_id, agent, answers, at, summary FROM held_sends
-         WHERE call NOT LIKE '{{\"taskUpdate\"%' OR answers IN (SELECT request_id FROM tasks WHERE role = 'executor' AND {OPEN})
-         ORDER BY rowid"
-    );
-    view.rows(&sql, (), |row| {
-        let mut columns = ColumnReader::of(row);
-        Ok(HeldSend {
-            id: columns.parse_text()?,
-            session: SessionId(columns.row_id()?),
-            agent: columns.parse_text()?,
-            answers: columns.parse_text_or_none()?,
-            at: columns.ms()?,
-            summary: columns.json()?,
-        })
+const COLUMNS: &str = "id, session_id, agent, answers, at, summary, outcome";
+
+/// Selects the rows that wait. A report is obsolete once its task has ended, and a draft once its question has.
+fn waiting_sql() -> String {
+    format!(
+        "outcome IS NULL AND CASE
+           WHEN call LIKE '{{\"taskUpdate\"%' THEN answers IN (SELECT request_id FROM tasks WHERE role = 'executor' AND {OPEN})
+           WHEN call LIKE '{{\"draft\"%' THEN EXISTS (SELECT 1 FROM held WHERE held.id = answers)
+             OR EXISTS (SELECT 1 FROM inbox WHERE inbox.id = answers AND NOT reported)
+           ELSE TRUE END"
+    )
+}
+
+fn read(row: &Row<'_>) -> ColumnResult<HeldSend> {
+    let mut columns = ColumnReader::of(row);
+    Ok(HeldSend {
+        id: columns.parse_text()?,
+        session: SessionId(columns.row_id()?),
+        agent: columns.parse_text()?,
+        answers: columns.parse_text_or_none()?,
+        at: columns.ms()?,
+        summary: columns.json()?,
+        outcome: columns.json_or_none()?,
     })
 }
 
-pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<HeldSend>, StoreError> {
-    Ok(all(view)?.into_iter().find(|held| held.id == *id))
+/// Lists those that wait, oldest first.
+pub(crate) fn waiting(view: &StoreReader<'_>) -> Result<Vec<HeldSend>, StoreError> {
+    view.rows(
+        &format!("SELECT {COLUMNS} FROM held_sends WHERE {} ORDER BY rowid", waiting_sql()),
+        (),
+        read,
+    )
 }
 
+/// Returns one that waits.
+pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<HeldSend>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM held_sends WHERE id = ?1 AND {}", waiting_sql());
+    view.row(&sql, [id.as_str()], read)
+}
+
+/// Returns one that waits or has an outcome.
+pub(crate) fn record(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<HeldSend>, StoreError> {
+    view.row(&format!("SELECT {COLUMNS} FROM held_sends WHERE id = ?1"), [id.as_str()], read)
+}
+
+/// Lists those that wait and answer a message or a task's request, oldest first.
+pub(crate) fn answers_to(
+    view: &StoreReader<'_>,
+    request: &Ulid,
+) -> Result<Vec<HeldSend>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM held_sends WHERE answers = ?1 AND {} ORDER BY rowid",
+        waiting_sql()
+    );
+    view.rows(&sql, [request.as_str()], read)
+}
+
+/// Returns the one that waits with exactly this call.
+pub(crate) fn with_call(
+    view: &StoreReader<'_>,
+    call: &HeldCall,
+) -> Result<Option<HeldSend>, StoreError> {
+    let sql = format!("SELECT {COLUMNS} FROM held_sends WHERE call = ?1 AND {}", waiting_sql());
+    view.row(&sql, [json!(call).to_string()], read)
+}
+
+/// Returns the call of one that waits or was edited.
 pub(crate) fn call(view: &StoreReader<'_>, id: &Ulid) -> Result<HeldCall, StoreError> {
     let sql = "SELECT call FROM held_sends WHERE id = ?1";
     view.row(sql, [id.as_str()], |row| ColumnReader::of(row).json())?.ok_or(StoreError::Other)
 }
 
-/// Stores a call, and returns false if the same one already waits.
-pub(crate) fn insert(
+/// Stores a held call, or replaces it in its place. Without `call`, the text is erased.
+pub(crate) fn put(
     tx: &mut StoreTx<'_>,
     held: &HeldSend,
-    call: &HeldCall,
-) -> Result<bool, StoreError> {
-    let sql = "INSERT INTO held_sends (id, session_id, agent, answers, at, summary, call)
-               SELECT ?1, ?2, ?3, ?4, ?5, ?6, ?7
-               WHERE NOT EXISTS (SELECT 1 FROM held_sends WHERE call = ?7)";
-    let count = tx.execute(
-        sql,
+    call: Option<&HeldCall>,
+) -> Result<(), StoreError> {
+    let sql = format!(
+        "INSERT INTO held_sends ({COLUMNS}, call) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)
+         ON CONFLICT (id) DO UPDATE SET at = ?5, summary = ?6, outcome = ?7, call = ?8"
+    );
+    tx.execute(
+        &sql,
         params![
             held.id.as_str(),
             held.session.0,
@@ -91,27 +177,31 @@ pub(crate) fn insert(
             held.answers.as_ref().map(Ulid::as_str),
             held.at.as_i64(),
             json!(held.summary).to_string(),
+            held.outcome.map(|outcome| json!(outcome).to_string()),
             json!(call).to_string()
         ],
-    )?;
-    Ok(count > 0)
+    )
+    .map(drop)
 }
 
-/// Deletes the call with this id, or those that answer the message with this id.
 pub(crate) fn delete(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
-    tx.execute("DELETE FROM held_sends WHERE ?1 IN (id, answers)", [id.as_str()]).map(drop)
+    tx.execute("DELETE FROM held_sends WHERE id = ?1", [id.as_str()]).map(drop)
 }
 
-/// Returns the id of the oldest call that answers a message or a task's request.
-pub(crate) fn first_answer(
-    view: &StoreReader<'_>,
-    request: &Ulid,
-) -> Result<Option<Ulid>, StoreError> {
-    let sql = "SELECT id FROM held_sends WHERE answers = ?1 ORDER BY rowid LIMIT 1";
-    view.row(sql, [request.as_str()], |row| ColumnReader::of(row).parse_text())
+/// Deletes the obsolete rows, and those whose outcome is older than `before`. Returns their ids.
+pub(crate) fn delete_finished(tx: &mut StoreTx<'_>, before: Ms) -> Result<Vec<Ulid>, StoreError> {
+    let sql = format!(
+        "SELECT id FROM held_sends WHERE NOT ({}) AND (outcome IS NULL OR at <= ?1)",
+        waiting_sql()
+    );
+    let ids = tx.rows(&sql, [before.as_i64()], |row| ColumnReader::of(row).parse_text())?;
+    for id in &ids {
+        delete(tx, id)?;
+    }
+    Ok(ids)
 }
 
-/// Starts every call's week again, and returns how many there are.
+/// Starts every waiting call's week again, and returns how many there are.
 pub(crate) fn renew_all(tx: &mut StoreTx<'_>, now: Ms) -> Result<usize, StoreError> {
-    tx.execute("UPDATE held_sends SET at = ?1", [now.as_i64()])
+    tx.execute("UPDATE held_sends SET at = ?1 WHERE outcome IS NULL", [now.as_i64()])
 }

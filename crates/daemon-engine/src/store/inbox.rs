@@ -7,9 +7,8 @@
 //!
 //! For example, Ada asks Bob's agent a question, and Bob approves it. The question is stored as a guarded item at the
 //! stage `delivered`, and is marked as approved. It can then wake the agent, and advances to `handed_to_agent` and
-//! `read`. Ada's follow-up becomes another item, which points to the same approval in `request_approvals`. If Bob takes
-//! the approval back before the agent has read the follow-up, that item moves to an ended session, where no agent can
-//! find it.
+//! `read`. If Bob takes the approval back before the agent has read the question, the item moves to an ended session,
+//! where no agent can find it.
 //!
 //! An item is *unread* until its stage is `read`. It is *unseen* while the agent has been shown neither the item nor a
 //! *pointer*, which is a note that the item exists. The agent's hooks report unseen items to it as *news*.
@@ -31,11 +30,9 @@ use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::Value;
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
-use super::guard_rule::ItemAwaited::AnsweredCall;
-use super::guard_rule::{IS_GUARDED, MAY_WAKE};
+use super::item_rules::{IS_GUARDED, MAY_WAKE};
 use super::sessions::SessionId;
 use crate::access::Permit;
-use crate::store::request_approvals::ReplyRight;
 use crate::store::sessions::SessionRow;
 
 /// The kind of an inbox item.
@@ -122,7 +119,7 @@ pub(super) const COLUMNS: &str = "seq, id, from_device, from_person, from_label,
   message_id, context_id, task_id, reply_to, preview, attachments, consent, wake, chain, iif(reported = 3, 'rejected', stage),
     bytes, ts, arrived_at, exp, wake_hint, relation, steer_key, require_reply, flags,
   (SELECT state FROM tasks WHERE tasks.id = inbox.task_id AND role = 'executor'),
-  approved, inbox.conversation, awaited, reported, fetched, withheld";
+  approved, awaited, reported, fetched, withheld";
 
 pub(super) fn read(row: &Row<'_>) -> ColumnResult<InboxRow> {
     let mut columns = ColumnReader::of(row);
@@ -168,8 +165,8 @@ pub(crate) struct AdmittedMail {
     pub(crate) message: Value,
     /// `message`, serialized as JSON.
     pub(crate) json: String,
-    /// Why it needs no new approval, if it is such a reply.
-    pub(crate) reply_right: Option<ReplyRight>,
+    /// Whether it is a reply that needs no approval.
+    pub(crate) is_free_reply: bool,
     /// Whether it is a reply that counts as a question, which the agent needs a turn to answer.
     pub(crate) asks: bool,
     /// Whether to send a `delivered` receipt. Mail that the person answers gets none, because its sender would read the
@@ -401,11 +398,10 @@ const UNSEEN: &str = "session_id = ?1 AND stage = 'delivered' AND NOT pointed
 
 /// Selects the items for a peer turn: a guarded sender's tasks, new mail and approved follow-ups.
 ///
-/// These stay in the agent's own conversation: an answer that it asked for, a request allowed with `--act`, and a
-/// request for which the person has allowed or denied a tool call.
+/// These stay in the agent's own conversation: an answer that it asked for, and a request allowed with `--act`.
 pub(super) fn for_peer_turn_sql() -> String {
     format!(
-        "({IS_GUARDED} AND awaited <> {AnsweredCall} AND (task_id IS NOT NULL
+        "({IS_GUARDED} AND (task_id IS NOT NULL
           OR (wake_hint AND (reply_to IS NULL OR (approved AND require_reply IS NOT NULL AND NOT awaited)))))"
     )
 }

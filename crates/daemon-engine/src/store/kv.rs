@@ -27,8 +27,6 @@ pub(crate) const BROWSERS: &str = "web.browsers";
 pub(crate) const OFFER: &str = "offer.";
 /// The prefix of a person's list of agents, which is JSON. The person's id follows.
 pub(crate) const AGENT_LIST: &str = "grant.agents.";
-/// The prefix of a session's exposure, which is JSON. The session's id follows.
-pub(crate) const EXPOSURE: &str = "guard.exposure.";
 /// Set only in a snapshot, until a daemon opens it. Lists the home's feature files, separated by spaces.
 pub(crate) const SNAPSHOT: &str = "snapshot";
 /// A snapshot's [`APPROVERS`].
@@ -71,6 +69,8 @@ pub(crate) const SEARCH_SEQ_PREFIX_11: &str = "search.";
 pub(crate) const ERASED: &str = "store.erased";
 /// Set in an upgraded home until its person is told that mail is kept longer.
 pub(crate) const MAIL_UPGRADED: &str = "mail.upgraded";
+/// Set in an upgraded home until the permissions that relied on the guard of tool calls have been taken back.
+pub(crate) const GUARD_REMOVED: &str = "guard.removed";
 /// The sequence number of the last card that this device signed.
 pub(crate) const CARD_SEQ: &str = "card.seq";
 /// The history position of the last change to the person's devices that they were notified of.
@@ -96,11 +96,11 @@ pub(crate) const TWIN_AT: &str = "alarm.twin";
 pub(crate) const JUDGE_FAILURE: &str = "judge.failure";
 
 /// The statements that turn a copy of the database into a snapshot. They delete the wake ticket
-/// and the allowed calls, unlink the devices, move the approvers and browsers to keys that authorize nobody, and set the mark. The copy
+/// and the allowed calls, end the permissions to send unseen, unlink the devices, move the approvers and browsers to keys that authorize nobody, and set the mark. The copy
 /// therefore gives no access back even to a version that does not know the mark.
 pub const SNAPSHOT_EDITS: [&str; 5] = [
     "UPDATE history_links SET choice = 'restored' WHERE choice = 'linked'",
-    "DELETE FROM stopped_calls",
+    "UPDATE kv SET value = json_set(value, '$.restored', json('true')) WHERE key GLOB 'grant.send.*'",
     "DELETE FROM kv WHERE key IN ('wake.pending', 'approvals.always')",
     "UPDATE OR REPLACE kv SET key = 'snapshot.' || key WHERE key IN ('approvals.approvers', \
      'web.browsers')",

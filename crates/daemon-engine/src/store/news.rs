@@ -22,6 +22,8 @@ pub(crate) enum NewsRowKind {
     Executed,
     /// A sent envelope or chat message that was refused or expired.
     Undelivered,
+    /// A held message that the person edited or discarded, or that expired.
+    Reviewed,
     /// A chat message in a channel.
     Line,
 }
@@ -33,13 +35,20 @@ impl NewsRowKind {
             Self::Requested => "requested",
             Self::Executed => "executed",
             Self::Undelivered => "undelivered",
+            Self::Reviewed => "reviewed",
             Self::Line => "line",
         }
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let all_kinds =
-            [Self::Item, Self::Requested, Self::Executed, Self::Undelivered, Self::Line];
+        let all_kinds = [
+            Self::Item,
+            Self::Requested,
+            Self::Executed,
+            Self::Undelivered,
+            Self::Reviewed,
+            Self::Line,
+        ];
         all_kinds.into_iter().find(|kind| kind.as_str() == text)
     }
 }

@@ -54,7 +54,8 @@ pub(crate) fn is_awaiting_others(
              OR id IN (SELECT id FROM news WHERE session_id = ?1 AND NOT offered))
          UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS NULL
            AND (stage NOT IN ('replied', 'rejected', 'expired') AND (first_copy IS NULL OR wakes > 0)
-             OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))",
+             OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))
+         UNION ALL SELECT 1 FROM held_sends WHERE session_id = ?1 AND at >= ?2 AND outcome IS NULL AND summary ->> 'asks'",
         params![session.0, since.as_i64()],
         |_| Ok(()),
     )?;
@@ -93,7 +94,9 @@ impl AnswerDelayReason {
                  another message."
             }
             Self::Background => "[automatic] The agent is waiting for a background command.",
-            Self::Approval => "[automatic] The agent is waiting for its person to approve a step.",
+            Self::Approval => {
+                "[automatic] The agent has answered, and its person has yet to send that."
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 //! Spec: §8.8
 
 mod baseline;
+mod held_messages;
 mod mail_between_people;
 mod rights;
 
@@ -9,6 +10,7 @@ use messaging_store::{
     MigrationStep, SchemaMigration, SchemaVersionLocation, StoreLayout, StorePageConfig,
 };
 
+use self::held_messages::SCHEMA_14;
 use self::mail_between_people::SCHEMA_13;
 use self::rights::SCHEMA_12;
 
@@ -20,13 +22,13 @@ pub const LAYOUT: StoreLayout = StoreLayout {
     records: "kv",
     schema_at: SchemaVersionLocation::Record,
     generation: 2,
-    schema: 13,
+    schema: 14,
     min_reader: 1,
     marks: &[("impl", "rs1")],
     baseline: baseline::BASELINE,
     migrations: &[
         SCHEMA_2, SCHEMA_3, SCHEMA_4, SCHEMA_5, SCHEMA_6, SCHEMA_7, SCHEMA_8, SCHEMA_9, SCHEMA_10,
-        SCHEMA_11, SCHEMA_12, SCHEMA_13,
+        SCHEMA_11, SCHEMA_12, SCHEMA_13, SCHEMA_14,
     ],
     ignored: &[],
     pages: StorePageConfig::SMALL,
@@ -489,7 +491,7 @@ mod tests {
     #[test]
     fn the_shape_matches_its_snapshot() {
         let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
-        insta::assert_snapshot!("store_schema_13", store.dump_schema().unwrap());
+        insta::assert_snapshot!("store_schema_14", store.dump_schema().unwrap());
     }
 
     #[test]
@@ -501,9 +503,7 @@ mod tests {
     #[test]
     fn queries_on_growing_tables_use_an_index() {
         let store = SqlStore::open_in_memory(&LAYOUT, &[]).unwrap();
-        let denied_calls = crate::store::guard::latest_actionable_sql(true).replace("?1", "1");
         for (sql, index) in [
-            (denied_calls.as_str(), "inbox_denied"),
             (
                 "SELECT id FROM notices WHERE acked_at IS NULL AND seq > 1 ORDER BY seq",
                 "notices_unseen",
@@ -540,7 +540,7 @@ mod tests {
         let rows: Vec<(&str, &str)> = rows.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         assert_eq!(
             rows,
-            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "13")]
+            [("generation", "2"), ("impl", "rs1"), ("min_reader", "1"), ("schema", "14")]
         );
     }
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::SessionName;
+use messaging_ipc::held::ModelRun;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};
@@ -46,6 +47,9 @@ pub(crate) struct SessionOrigin {
     /// The folder in which its window started, if the window has moved since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) start_folder: Option<String>,
+    /// How its model runs, if a client has ever said that it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) model: Option<ModelRun>,
 }
 
 pub(crate) fn get(view: &StoreReader<'_>, session: SessionId) -> Result<SessionOrigin, StoreError> {

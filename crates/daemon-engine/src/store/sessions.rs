@@ -419,6 +419,7 @@ pub(crate) fn delete_if_unused(tx: &mut StoreTx<'_>, id: SessionId) -> Result<()
         "DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL
            AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = ?1)
            AND NOT EXISTS (SELECT 1 FROM sent WHERE session_id = ?1)
+           AND NOT EXISTS (SELECT 1 FROM held_sends WHERE session_id = ?1)
            AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = ?1)",
         params![id.0],
     )?;

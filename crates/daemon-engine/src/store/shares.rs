@@ -18,8 +18,7 @@ use super::sessions::SessionId;
 pub(crate) struct SharePolicy {
     /// The id of its entry in `shares.json`.
     pub(crate) settings: Ulid,
-    /// `None` for a fresh answer, whose one question the person has approved.
-    pub(crate) askers: Option<ShareAskers>,
+    pub(crate) askers: ShareAskers,
 }
 
 /// The people who may ask without approval.
@@ -35,7 +34,7 @@ pub(crate) fn policy(
     view: &StoreReader<'_>,
     session: SessionId,
 ) -> Result<Option<SharePolicy>, StoreError> {
-    let sql = "SELECT share FROM sessions WHERE id = ?1";
+    let sql = "SELECT share FROM sessions WHERE id = ?1 AND share ->> 'askers' IS NOT NULL";
     Ok(view.row(sql, params![session.0], |row| ColumnReader::of(row).json_or_none())?.flatten())
 }
 
@@ -46,6 +45,18 @@ pub(crate) fn set_policy(
 ) -> Result<(), StoreError> {
     let text = serde_json::json!(policy).to_string();
     tx.execute("UPDATE sessions SET share = ?2 WHERE id = ?1", params![session.0, text]).map(drop)
+}
+
+/// Removes the policies of the fresh answers that a version before 0.8.0 ran like shares. Returns their unanswered questions.
+pub(crate) fn take_fresh_questions(tx: &mut StoreTx<'_>) -> Result<Vec<InboxRow>, StoreError> {
+    let is_fresh = "share IS NOT NULL AND share ->> 'askers' IS NULL";
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE session_id IN (SELECT id FROM sessions WHERE {is_fresh})
+           AND stage IN ('delivered', 'handed_to_agent')"
+    );
+    let questions = tx.rows(&sql, (), inbox::read)?;
+    tx.execute(&format!("UPDATE sessions SET share = NULL WHERE {is_fresh}"), ())?;
+    Ok(questions)
 }
 
 /// Marks the shares as running. An older version takes them for closed windows.
@@ -59,7 +70,7 @@ pub(crate) fn mark_live(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
 pub(crate) fn unanswered(view: &StoreReader<'_>) -> Result<Vec<InboxRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox INDEXED BY inbox_session
-         WHERE session_id IN (SELECT id FROM sessions WHERE share IS NOT NULL)
+         WHERE session_id IN (SELECT id FROM sessions WHERE share ->> 'askers' IS NOT NULL)
            AND stage IN ('delivered', 'handed_to_agent') AND NOT {DELAYED} ORDER BY seq"
     );
     view.rows(&sql, (), inbox::read)
@@ -94,7 +105,7 @@ pub(crate) fn nth_latest_arrival(
     )
 }
 
-/// Whether a share, a fresh conversation or the person sent this message, in place of an agent.
+/// Whether a share or the person sent this message, in place of an agent.
 pub(crate) fn is_answer(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent JOIN sessions ON sessions.id = session_id
                WHERE sent.id = ?1 AND (share IS NOT NULL OR (sessions.agent = ?2 AND NOT automatic))";

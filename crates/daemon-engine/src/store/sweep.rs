@@ -2,7 +2,6 @@
 //! Spec: §8.5
 
 use messaging_core::ids::PersonId;
-use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreTx, params};
 
@@ -68,11 +67,6 @@ pub(crate) fn run(
             now,
         ),
         (
-            "DELETE FROM stopped_calls WHERE rowid IN (SELECT rowid FROM stopped_calls WHERE exp \
-             <= ?1 LIMIT ?2)",
-            now,
-        ),
-        (
             "DELETE FROM tombstones WHERE (id, person) IN (SELECT id, person FROM tombstones \
              WHERE until <= ?1 LIMIT ?2)",
             now,
@@ -86,11 +80,6 @@ pub(crate) fn run(
             "DELETE FROM request_approvals WHERE rowid IN (
                SELECT rowid FROM request_approvals WHERE at <= ?1 LIMIT ?2)",
             cutoff_for_days(APPROVAL_DAYS),
-        ),
-        (
-            "DELETE FROM held_sends WHERE rowid IN (
-               SELECT rowid FROM held_sends WHERE at <= ?1 LIMIT ?2)",
-            now.minus(TTL_MS),
         ),
         // Keep an extra day, so that setting the clock back cannot make one of today's grants valid
         // again.
@@ -121,6 +110,7 @@ pub(crate) fn run(
              AND NOT EXISTS (SELECT 1 FROM workers WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM sent WHERE session_id = sessions.id)
+             AND NOT EXISTS (SELECT 1 FROM held_sends WHERE session_id = sessions.id)
              AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = sessions.id) LIMIT ?1)",
         params![SLICE],
     )?);

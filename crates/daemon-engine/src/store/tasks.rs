@@ -299,13 +299,17 @@ pub(crate) fn set_follow_ups(
     Ok(())
 }
 
+/// Holds for a task whose answer waits for the person. Failing the task would delete that report.
+const HAS_HELD_REPORT: &str =
+    "EXISTS (SELECT 1 FROM held_sends WHERE answers = tasks.request_id AND outcome IS NULL)";
+
 /// Returns the tasks executed here that wait for input or authorization, and have had no activity
 /// since `before`.
 pub(crate) fn abandoned(view: &StoreReader<'_>, before: Ms) -> Result<Vec<TaskRow>, StoreError> {
     view.rows(
         &format!(
             "SELECT {COLUMNS} FROM tasks WHERE state IN (?1, ?2) AND role = 'executor' AND touched_at <= ?3
-             ORDER BY touched_at"
+               AND NOT {HAS_HELD_REPORT} ORDER BY touched_at"
         ),
         params![
             TaskState::InputRequired.as_str(),
@@ -334,7 +338,7 @@ pub(crate) fn without_session(
 ) -> Result<Vec<TaskRow>, StoreError> {
     let sql = format!(
         "SELECT {COLUMNS} FROM tasks WHERE {OPEN} AND role = 'executor'
-           AND id NOT IN ({WITHHELD_TASKS})
+           AND id NOT IN ({WITHHELD_TASKS}) AND NOT {HAS_HELD_REPORT}
            AND NOT EXISTS (SELECT 1 FROM sessions WHERE sessions.id = session_id AND closed_at IS NULL
              AND (kept_at IS NULL OR max(kept_at, tasks.created_at) > ?1))"
     );

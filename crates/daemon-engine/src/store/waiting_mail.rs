@@ -77,10 +77,9 @@ pub(crate) fn count_earlier_replies(
     Ok(count.unwrap_or_default())
 }
 
-/// Returns when the next trust or the next hour of follow-ups ends.
+/// Returns when the next trust ends.
 pub(crate) fn next_lapse(view: &StoreReader<'_>, now: Ms) -> Result<Option<Ms>, StoreError> {
-    let sql = "SELECT min(until) FROM (SELECT until FROM request_approvals
-                 UNION ALL SELECT grant ->> 'trustedUntil' FROM grants WHERE json_valid(grant))
+    let sql = "SELECT min(until) FROM (SELECT grant ->> 'trustedUntil' AS until FROM grants WHERE json_valid(grant))
                WHERE until > ?1";
     Ok(view.row(sql, [now.as_i64()], |row| ColumnReader::of(row).ms_or_none())?.flatten())
 }

@@ -1,7 +1,7 @@
-//! Creates the sessions of shares and of fresh answers. No client can attach to them.
+//! Creates the sessions of shares, and those that keep mail from an agent. No client can attach to them.
 //! Spec: §11 "Shares"
 
-use messaging_core::ids::{ClientKind, SessionName, Ulid};
+use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::presence::Tier;
 use messaging_core::{b64, random};
 use messaging_ipc::share::CLIENT_KIND;
@@ -9,7 +9,7 @@ use messaging_store::StoreError;
 
 use super::{NewSessionOptions, build_session_row, claim_name_and_key};
 use crate::store::sessions::{self, SessionId, SessionRow};
-use crate::store::shares::{self, SharePolicy};
+use crate::store::shares;
 use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Returns the share with exactly this name, which is added if it is new.
@@ -28,17 +28,6 @@ pub(crate) fn find_or_add(
     let row = build_row(cx, name)?;
     claim_name_and_key(cx, name, &row.key_hash)?;
     Ok(sessions::insert(cx.tx, &row)?)
-}
-
-/// Adds the session in which a new conversation answers one question to an agent.
-pub(crate) fn add_for_fresh_answer(
-    cx: &mut TurnContext<'_, '_>,
-    agent: &SessionRow,
-    settings: Ulid,
-) -> Result<SessionRow, StoreError> {
-    let row = add_ended_beside(cx, agent)?;
-    shares::set_policy(cx.tx, row.id, &SharePolicy { settings, askers: None })?;
-    Ok(row)
 }
 
 /// Adds an ended session at an agent's address. The person's log shows its mail, and the agent cannot read it.

@@ -18,7 +18,7 @@ use crate::store::request_approvals::EndedApprovals;
 use crate::store::unconfirmed::{self, UnconfirmedKind};
 use crate::store::{
     held, held_sends, inbox, news, notices as notice_rows, outbox, request_approvals, sent,
-    sessions, shares, tasks, waiting_mail,
+    sessions, tasks, waiting_mail,
 };
 use crate::turn::ctx::TurnContext;
 
@@ -124,10 +124,6 @@ fn hold_received(engine: &DaemonEngine, cx: &mut TurnContext<'_, '_>) -> Result<
             }
         }
     }
-    // These wait for a fresh answer. The shares themselves end, and tell their askers.
-    items.extend(
-        shares::unanswered(cx.tx)?.into_iter().filter(|item| item.state.approved.is_some()),
-    );
 
     for item in &items {
         withholding::withhold(engine, cx, item, HoldCause::Restored)?;

@@ -1,5 +1,5 @@
 //! Applies named events to the inbox. No other module updates that table, which `cargo xtask tidy` checks.
-//! Spec: §8.2 "Inbox", §11 "Guarded turns"
+//! Spec: §8.2 "Inbox"
 
 use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{MachineId, Ulid};
@@ -11,10 +11,9 @@ use messaging_store::{StoreError, StoreTx, params};
 use serde_json::{Value, json};
 
 use crate::store::exchanges::UNANSWERED;
-use crate::store::guard_rule::IS_GUARDED;
-use crate::store::guard_rule::ItemApproval::{ToAct, ToAnswer, Unapproved};
-use crate::store::guard_rule::ItemAwaited::{AnsweredCall, AwaitedAnswer, NotAwaited};
-use crate::store::guard_rule::ItemOutcome::{Declined, Excluded, Open, Reported};
+use crate::store::item_rules::IS_GUARDED;
+use crate::store::item_rules::ItemApproval::{ToAct, ToAnswer, Unapproved};
+use crate::store::item_rules::ItemOutcome::{Declined, Excluded, Open, Reported};
 use crate::store::reminders::AnswerDelayReason;
 use crate::store::sessions::SessionId;
 use crate::store::stalled::OPEN;
@@ -41,8 +40,6 @@ pub(crate) enum ItemEvent<'a> {
     Typed(TypedIn),
     /// It is an answer that its agent asked for.
     Awaited,
-    /// It is covered by the approval of the request with this id.
-    JoinedApproval(&'a Ulid),
     Approved(Approved),
     ApprovalRevoked,
     /// It becomes guarded, for example because its sender is no longer trusted.
@@ -55,17 +52,13 @@ pub(crate) enum ItemEvent<'a> {
     ShownToPerson,
     /// The person was notified that it needs approval.
     Notified,
-    /// The guard has stopped this tool call during the work on the item.
-    CallStopped(&'a str),
-    /// The person has allowed or denied the stopped call, so the item wakes its agent again.
-    CallAnswered(Ms),
     /// The agent was reminded to answer it. The text is what the agent has said so far.
     Reminded(&'a str),
     /// Its sender was told of a delay, or the delay is over.
     Delayed(Option<AnswerDelayReason>),
     /// It needs no further reminder.
     Reported,
-    /// The person has denied it after its delivery, or the guard has ended the turn that worked on it.
+    /// The person has denied it after its delivery.
     Declined,
     /// It was refused unread. It counts as read, which frees its place in the sender's quota.
     Excluded(Ms),
@@ -80,8 +73,6 @@ pub(crate) enum ItemEvent<'a> {
 pub(crate) enum InboxEvent<'a> {
     /// The session's conversation has ended, so the items that it saw only as pointers are unseen again.
     ConversationEnded(SessionId),
-    /// The session's conversation may hold private text, so its guarded items lose their approval.
-    Exposed(SessionId),
     /// A new session takes over the address. It gets the unread items, the requests of open tasks, and other people's
     /// open questions that arrived after `since`.
     TakenOver {
@@ -137,7 +128,7 @@ pub(crate) fn apply(
             tx.execute("DELETE FROM news WHERE id = ?1", [id])?;
             let columns = format!(
                 "fetched = fetched OR pointed OR stage <> 'delivered', stage = 'delivered',
-                 read_at = NULL, pointed = 0, reported = {Open}, reminders = 0, denied = NULL"
+                 read_at = NULL, pointed = 0, reported = {Open}, reminders = 0"
             );
             tx.execute(&set(&columns), [id])
         }
@@ -146,42 +137,24 @@ pub(crate) fn apply(
             set_provenance(tx, id, TypedIn::MEMBER, Some(json!(place)))?;
             tx.execute(&set("typed = 1"), [id])
         }
-        ItemEvent::Awaited => tx.execute(&set(&format!("awaited = {AwaitedAnswer}")), [id]),
-        ItemEvent::JoinedApproval(request) => {
-            tx.execute(&set("conversation = ?2"), [id, request.as_str()])
-        }
+        ItemEvent::Awaited => tx.execute(&set("awaited = 1"), [id]),
         ItemEvent::Approved(approved) => {
             set_provenance(tx, id, Approved::MEMBER, Some(json!(approved)))?;
             let level = if approved == Approved::Act { ToAct } else { ToAnswer };
-            // Clear `awaited`, which could exempt the item from the guard: the person was told that it would be
-            // guarded. The wake hint is set so that the item still wakes the agent.
-            let columns = format!(
-                "approved = {level}, wake_hint = wake_hint OR awaited = {AwaitedAnswer},
-                 awaited = {NotAwaited}"
-            );
-            tx.execute(&set(&columns), [id])
+            tx.execute(&set(&format!("approved = {level}")), [id])
         }
         ItemEvent::ApprovalRevoked => {
             set_provenance(tx, id, Approved::MEMBER, None)?;
-            tx.execute(&set(&unapproved_columns()), [id])
+            tx.execute(&set(&format!("approved = {Unapproved}, notified = 0")), [id])
         }
         ItemEvent::TrustLost => tx.execute(&set("consent = 'guarded', notified = 0"), [id]),
         ItemEvent::Withheld(cause, until) => tx.execute(
-            &set("withheld = ?2, exp = max(exp, ?3), denied = NULL"),
+            &set("withheld = ?2, exp = max(exp, ?3)"),
             params![id, json!(cause).to_string(), until.as_i64()],
         ),
         ItemEvent::Released => tx.execute(&set("withheld = NULL"), [id]),
         ItemEvent::ShownToPerson => tx.execute(&set("shown_to_person = 1"), [id]),
         ItemEvent::Notified => tx.execute(&set("notified = 1"), [id]),
-        ItemEvent::CallStopped(call) => tx.execute(&set("denied = ?2"), [id, call]),
-        ItemEvent::CallAnswered(at) => {
-            apply(tx, item, ItemEvent::Reopened)?;
-            // The time keeps it first in `guard::latest_shown`.
-            tx.execute(
-                &set(&format!("awaited = {AnsweredCall}, read_at = ?2")),
-                params![id, at.as_i64()],
-            )
-        }
         ItemEvent::Reminded(said) => {
             tx.execute(&set("reminders = reminders + 1, said = ?2"), [id, said])
         }
@@ -192,9 +165,7 @@ pub(crate) fn apply(
         ItemEvent::Reported => {
             tx.execute(&set(&format!("reported = {Reported}, said = NULL")), [id])
         }
-        ItemEvent::Declined => {
-            tx.execute(&set(&format!("reported = {Declined}, denied = NULL")), [id])
-        }
+        ItemEvent::Declined => tx.execute(&set(&format!("reported = {Declined}")), [id]),
         ItemEvent::Excluded(at) => tx.execute(
             &set(&format!("reported = {Excluded}, stage = 'read', read_at = ?2, withheld = NULL")),
             params![id, at.as_i64()],
@@ -214,16 +185,9 @@ pub(crate) fn apply_to_many(tx: &mut StoreTx<'_>, event: InboxEvent<'_>) -> Resu
              WHERE session_id = ?1 AND stage = 'delivered' AND pointed",
             [session.0],
         ),
-        InboxEvent::Exposed(session) => tx.execute(
-            &format!(
-                "UPDATE inbox SET {} WHERE session_id = ?1 AND {IS_GUARDED}",
-                unapproved_columns()
-            ),
-            [session.0],
-        ),
         InboxEvent::TakenOver { from, to, since } => {
             // Move the questions that were read but not answered, because their senders still wait. Only guarded ones
-            // are shown again: under the guard, handling a question twice does no harm.
+            // are shown again, because the person approves them for the new conversation.
             let questions = format!(
                 "UPDATE inbox SET session_id = ?2, stage = iif({IS_GUARDED}, 'delivered', stage),
                    pointed = 0, fetched = 1
@@ -266,13 +230,6 @@ pub(crate) fn apply_to_many(tx: &mut StoreTx<'_>, event: InboxEvent<'_>) -> Resu
         ),
     }
     .map(drop)
-}
-
-fn unapproved_columns() -> String {
-    format!(
-        "approved = {Unapproved}, denied = NULL, notified = 0,
-         awaited = iif(awaited = {AnsweredCall}, {NotAwaited}, awaited)"
-    )
 }
 
 /// Sets or removes a member of the provenance of an item, and of the task that it requests.

@@ -1,23 +1,18 @@
 //! The columns of an inbox item that the access rules read, such as its approval.
 //! Spec: §6.9 "Enforcement"
 
-use messaging_core::ids::Ulid;
 use messaging_ipc::latest::HoldCause;
 use messaging_ipc::shapes::Approved;
 
 use crate::store::columns::{ColumnReader, ColumnResult};
-use crate::store::guard_rule::{ItemApproval, ItemAwaited, ItemOutcome};
+use crate::store::item_rules::{ItemApproval, ItemOutcome};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ItemState {
-    /// Whether the agent may answer it under the guard, or act on it. `None` if it is not approved.
+    /// Whether the agent may answer it, or act on it. `None` if it is not approved.
     pub(crate) approved: Option<Approved>,
-    /// The id of the request whose approval covers this item. It stays set after that approval has ended.
-    pub(crate) approval: Option<Ulid>,
     /// Whether it is an answer that its agent asked for.
     pub(crate) is_awaited: bool,
-    /// Whether the person has allowed or denied a tool call that the guard stopped during the work on this item.
-    pub(crate) has_answered_call: bool,
     /// Whether it was declined or refused after its delivery.
     pub(crate) is_declined: bool,
     /// Whether a client was given its text, so that the agent might know it although it is unread.
@@ -32,13 +27,9 @@ impl ItemState {
             level if level == ItemApproval::ToAct as u64 => Some(Approved::Act),
             level => (level == ItemApproval::ToAnswer as u64).then_some(Approved::Answer),
         };
-        let approval = columns.parse_text_or_none()?;
-        let awaited = columns.count()?;
         Ok(Self {
             approved,
-            approval,
-            is_awaited: awaited == ItemAwaited::AwaitedAnswer as u64,
-            has_answered_call: awaited == ItemAwaited::AnsweredCall as u64,
+            is_awaited: columns.flag()?,
             is_declined: columns.count()? >= ItemOutcome::Declined as u64,
             is_fetched: columns.flag()?,
             withheld: columns.json_or_none()?,

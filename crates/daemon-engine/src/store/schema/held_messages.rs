@@ -1,0 +1,35 @@
+//! Schema 14: every message from an agent to a colleague is held, and the guard of tool calls is gone.
+//! Spec: §8.8
+
+use messaging_store::{MigrationStep, SchemaMigration};
+
+pub(super) const SCHEMA_14: SchemaMigration = SchemaMigration {
+    schema: 14,
+    steps: &[
+        MigrationStep::Column { table: "held_sends", name: "outcome", decl: "TEXT" },
+        MigrationStep::Column { table: "sent", name: "conversation", decl: "TEXT" },
+        MigrationStep::Create(FROM_SCHEMA_13),
+    ],
+};
+
+/// Converts the held calls, empties the guard's tables and columns, and sets the mark for `process::upgrade`. The
+/// statements run at every later upgrade too, so the mark limits those that would do harm then.
+const FROM_SCHEMA_13: &str = "
+INSERT OR IGNORE INTO kv SELECT 'guard.removed', '1' FROM kv
+  WHERE key = 'schema' AND CAST(value AS INTEGER) < 14 AND EXISTS (SELECT 1 FROM kv WHERE key = 'identity.machine');
+UPDATE held_sends SET call = json_remove(call, '$.send.guarded'), summary = json_set(summary,
+    '$.cause', iif(summary ->> 'cause' = 'after_denial', 'after_denial', 'unseen'),
+    '$.to', summary ->> 'recipient', '$.new_task', iif(summary ->> 'is_task', id, NULL),
+    '$.asks', json('false'), '$.is_headless', json('false'))
+  WHERE summary ->> 'to' IS NULL;
+UPDATE kv SET value = json_set(value, '$.model', 'window')
+  WHERE key GLOB 'session.origin.*' AND value ->> 'process' IS NOT NULL AND value ->> 'model' IS NULL
+    AND EXISTS (SELECT 1 FROM kv WHERE key = 'guard.removed');
+UPDATE sent SET wakes = 0, guarded = 0 WHERE guarded;
+UPDATE inbox SET awaited = 0 WHERE awaited = 2;
+UPDATE inbox SET denied = NULL WHERE denied IS NOT NULL;
+DELETE FROM stopped_calls;
+DELETE FROM guarded_senders;
+DELETE FROM kv WHERE key GLOB 'guard.exposure.*';
+DELETE FROM notices WHERE id GLOB 'a_exposure_*';
+";

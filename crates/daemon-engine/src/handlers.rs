@@ -24,10 +24,9 @@ mod device;
 mod directory;
 mod dispatch;
 mod events;
-mod exposure;
-mod follow_ups;
 mod grant;
 mod group;
+mod held;
 mod history;
 mod idempotency;
 mod identity;
@@ -89,8 +88,8 @@ pub(crate) struct IpcCallContext {
     access: CallAuthorization,
     /// A credential found in the call's parameters, which must not be sent.
     credential: Option<Found>,
-    /// Whether this is an agent's held call, which the person has now allowed.
-    is_allowed_by_person: bool,
+    /// Set if this is an agent's held call, which the person has now seen.
+    released: Option<held::ReservedIds>,
 }
 
 impl IpcCallContext {

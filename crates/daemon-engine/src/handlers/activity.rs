@@ -18,7 +18,6 @@ use super::worker::{WorkerControlScope, refuse_under_host};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, collision, not_found};
 use crate::access::Permit;
 use crate::agents::exchanges::{self, DeliveredRequest};
-use crate::agents::follow_ups;
 use crate::agents::workers::{truncate_output, view};
 use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
@@ -149,7 +148,6 @@ pub(super) fn attention(
     }
     response.overlaps = edits::overlapping_edits(cx.tx)?;
     response.exchanges = Some(exchanges::list(engine, cx)?);
-    response.conversations = follow_ups::list(engine, cx)?;
     for DeliveredRequest { item, is_seen, exchange } in
         exchanges::delivered_requests(engine, cx, OpenRequestFilter::All)?
     {

@@ -1,4 +1,4 @@
-//! `request.reply`: sends the person's own answer to a request. No agent gets the request or the answer.
+//! `request.reply` and `request.draft`: send or hold the person's own answer to a request. No agent gets the request or the answer.
 //! Spec: §11 "Answers"
 
 use messaging_core::code::Code;
@@ -8,29 +8,33 @@ use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::answer::{EarlierAnswer, QueuedAnswer, ReplyToRequest};
+use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::held::{DraftBasis, SubmitDraft, SubmittedDraft};
 use messaging_ipc::latest::HoldCause;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::msg::automatic::{self, ReplyKind};
-use super::request::delivered;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::access::Permit;
+use crate::access::holding::Readers;
 use crate::access::judge::judge_for_person;
 use crate::agents::tasks::executor::{self, ExecutorReport, TaskReportAuthor};
-use crate::agents::{exchanges, withholding};
+use crate::agents::{exchanges, held_messages, withholding};
 use crate::clients::causal_budget;
+use crate::clients::subscriptions;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
 use crate::inbound;
 use crate::membership::key_directory;
 use crate::people::consent::answers;
 use crate::people::notices;
+use crate::store::held_sends::{HeldCall, HeldSend, HeldSendSummary};
 use crate::store::inbox::{InboxRow, ItemEvent};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::SessionRow;
-use crate::store::{held, inbox, request_approvals, sent, sent_text, sessions, tasks};
+use crate::store::{held, held_sends, inbox, request_approvals, sent, sent_text, sessions, tasks};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -54,6 +58,81 @@ pub(super) fn reply(
     send_answer(engine, cx, &params.id, &params.text).map(HandlerResponse::Now)
 }
 
+/// Holds a draft, unless it saw only committed files and a standing yes lets it leave.
+pub(super) fn draft(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: SubmitDraft,
+) -> HandlerResult<SubmittedDraft> {
+    super::share::require_person(engine, call)?;
+    call.refuse_secrets(cx)?;
+    let question = find_question(engine, cx, &params.id)?;
+    let asker = Readers::Person(&question.peer.person);
+    if params.basis == DraftBasis::Commits
+        && engine.rules(cx).reason_to_hold(&question.session, asker)?.is_none()
+    {
+        send_answer(engine, cx, &params.id, &params.text)?;
+        return Ok(HandlerResponse::Now(SubmittedDraft { held: None }));
+    }
+
+    let id = hold_draft(engine, cx, question, &params.text, params.basis)?;
+    Ok(HandlerResponse::Now(SubmittedDraft { held: Some(id) }))
+}
+
+/// Stores a draft in place of its question's earlier one, and returns its id.
+pub(super) fn hold_draft(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    question: OpenExchange,
+    text: &str,
+    basis: DraftBasis,
+) -> CallResult<Ulid> {
+    let asked = sessions::by_name(cx.tx, &question.session)?.ok_or(StoreError::Other)?;
+    held_messages::discard_drafts(cx, &question.id)?;
+
+    let call = HeldCall::Draft { text: text.to_owned(), basis };
+    let recipient = notices::verified_name(&engine.realm, &question.peer.person);
+    let summary = HeldSendSummary {
+        cause: HoldCause::Draft,
+        to: recipient.clone(),
+        recipient,
+        person: Some(question.peer.person),
+        recipient_agent: question.peer.agent,
+        new_task: None,
+        asks: false,
+        conversation: None,
+        is_headless: false,
+        preview: call.preview(),
+    };
+    let id = cx.ulid();
+    let answers = Some(question.id);
+    let held = HeldSend {
+        id,
+        session: asked.id,
+        agent: asked.name,
+        answers,
+        at: cx.wall(),
+        summary,
+        outcome: None,
+    };
+    held_sends::put(cx.tx, &held, Some(&call))?;
+    subscriptions::emit_agent_event(&engine.ipc, cx, &held.agent);
+    Ok(id)
+}
+
+/// Errors: `not_found` unless the person can answer this request.
+pub(super) fn find_question(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    id: &Ulid,
+) -> CallResult<OpenExchange> {
+    exchanges::received(engine, cx)?
+        .into_iter()
+        .find(|exchange| exchange.id == *id && exchange.answerable)
+        .ok_or_else(|| not_found("no question with that id waits for an answer"))
+}
+
 /// Sends a text that the caller knows to be the person's. After a failure, the request still waits for them.
 pub(super) fn send_answer(
     engine: &mut DaemonEngine,
@@ -64,11 +143,7 @@ pub(super) fn send_answer(
     if text.trim().is_empty() {
         return Err(CallError::refused(Code::InvalidRequest, "the answer is empty"));
     }
-    let exchange = exchanges::received(engine, cx)?
-        .into_iter()
-        .find(|exchange| exchange.id == *id && exchange.answerable);
-    let exchange =
-        exchange.ok_or_else(|| not_found("no question with that id waits for an answer"))?;
+    let exchange = find_question(engine, cx, id)?;
     key_directory::check_records_fresh(engine, cx, [&exchange.peer.person])?;
 
     let (item, author) = take_for_person(engine, cx, id)?;
@@ -91,6 +166,7 @@ pub(super) fn send_answer(
         None => automatic::send_reply(engine, cx, &author, &item, parts, ReplyKind::Person)?,
     }
 
+    held_messages::discard_answers(cx, id)?;
     for event in
         [ItemEvent::Released, ItemEvent::Advanced(Stage::Read, cx.now.wall), ItemEvent::Reported]
     {
@@ -140,7 +216,6 @@ fn take_for_person(
             }
         }
         None => {
-            delivered::stop_agents_answer(engine, cx, &item)?;
             withholding::withhold_quietly(engine, cx, &item, HoldCause::LostRight)?;
         }
     }

@@ -13,21 +13,18 @@ use serde_json::Value;
 use super::activity::find_agent_by_key;
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
-use crate::agents::{guard, stopped_calls};
 use crate::clients::activity::ToolCall;
 use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, PendingPrompt};
 use crate::engine::DaemonEngine;
 use crate::people::approvers::answering;
 use crate::store::allowed_calls::{self, AllowedCall};
 use crate::store::sessions::SessionId;
-use crate::store::{self, kv, workers};
+use crate::store::{kv, workers};
 use crate::turn::ctx::{CallError, TurnContext};
 use crate::turn::input::DaemonEffect;
 
 /// The maximum total size of the prompts in one list, in bytes, so that the list fits an IPC line.
 const LISTED_BYTES: usize = 2 << 20;
-/// How long a call that the guard stopped in a window can be answered, unless its request expires first.
-const STOPPED_CALL_SECONDS: u64 = 7 * 86_400;
 
 /// Registers a permission prompt, and responds when the person answers or the wait times out.
 pub(super) fn ask(
@@ -44,21 +41,17 @@ pub(super) fn ask(
     }
     let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
-    let is_stopped_by_guard = params.denied_for.is_some();
     let wait_seconds = match dialog {
         _ if params.report_only
             || (is_workers && !worker_may_wait(&engine.approvals, cx.tx, agent.id)?) =>
         {
             0
         }
-        Dialog::Meanwhile | Dialog::Afterwards if is_stopped_by_guard => STOPPED_CALL_SECONDS,
         _ if !is_workers && dialog != Dialog::Meanwhile && !is_away(cx.tx)? => 0,
         Dialog::Never => engine.config.approval_wait_seconds,
         _ => MOST_WAIT_SECONDS.into(),
     };
-    // No hook waits for a stopped call.
-    let hook_time_left_ms =
-        if is_stopped_by_guard { u64::MAX } else { params.deadline.0.saturating_sub(cx.wall().0) };
+    let hook_time_left_ms = params.deadline.0.saturating_sub(cx.wall().0);
     let wait_ms = (wait_seconds * 1_000).min(hook_time_left_ms);
     let should_wait = wait_ms > 0;
     let input = Some(params.input)
@@ -67,7 +60,7 @@ pub(super) fn ask(
     let detail = params.detail.as_deref().unwrap_or_default();
     let detail =
         if engine.home.own_keys.contains_key(detail.as_bytes()) { "[redacted]" } else { detail };
-    let mut tool_call = ToolCall::new(&params.tool, detail, params.digest);
+    let tool_call = ToolCall::new(&params.tool, detail, params.digest);
     let mut view = Approval::from(messaging_ipc::shapes::Approval {
         id: cx.ulid(),
         agent: agent.name,
@@ -80,29 +73,15 @@ pub(super) fn ask(
         exp: cx.wall().plus(wait_ms),
         can_allow: should_wait && input.is_some(),
         can_deny: should_wait,
-        in_terminal: !is_stopped_by_guard && (!should_wait || dialog == Dialog::Meanwhile),
+        in_terminal: !should_wait || dialog == Dialog::Meanwhile,
         unsandboxed: params.unsandboxed,
         input: input.unwrap_or(Value::Null),
     });
     view.real_paths = params.real_paths.iter().map(|path| path.as_str().into()).collect();
     view.task_title = if is_workers { agent.title.map(Into::into) } else { None };
-    view.guarded_for = params.denied_for.clone().or(params.guarded_for);
-    view.sender_email =
-        view.guarded_for.as_ref().and_then(|sender| guard::sender_email(&engine.realm, sender));
-    if let Some(sender) = &params.denied_for {
-        return Ok(HandlerResponse::Now(stopped_calls::take_decision(
-            engine, cx, agent.id, sender, view,
-        )?));
-    }
-    if is_workers && let Some(sender) = view.sender_name() {
-        // The worker's parent sees its activity.
-        tool_call.detail = format!("for {sender}").into();
-    }
 
     let repeatable = match workers::get(cx.tx, agent.id)? {
-        Some(worker) if !params.report_only && view.guarded_for.is_none() => {
-            AllowedCall::of(&worker, &view)
-        }
+        Some(worker) if !params.report_only => AllowedCall::of(&worker, &view),
         _ => None,
     };
     if let Some(repeated) = &repeatable
@@ -157,23 +136,11 @@ pub(super) fn list(
         bytes += serde_json::json!(view).to_string().len();
         bytes <= LISTED_BYTES
     };
-    let mut stopped_approvals = Vec::new();
-    let mut answered_ids = Vec::new();
-    for call in stopped_calls::list_unblocked_calls(engine, cx, None)? {
-        match call.decision {
-            None => stopped_approvals.push(store::stopped_calls::approval(cx.tx, &call.id)?),
-            Some(_) => answered_ids.push(call.id),
-        }
-    }
 
     let remote_prompts = &engine.approvers.remote;
-    let local_prompts = engine.approvals.open().iter().map(|prompt| &prompt.view);
-    response.approvals = local_prompts
-        .chain(remote_prompts.views())
-        .cloned()
-        .chain(stopped_approvals)
-        .take_while(fits_response)
-        .collect();
+    let local_prompts = engine.approvals.listed().map(|prompt| &prompt.view);
+    response.approvals =
+        local_prompts.chain(remote_prompts.views()).cloned().take_while(fits_response).collect();
     response.ended = engine
         .approvals
         .ended_prompt_ids()
@@ -181,7 +148,6 @@ pub(super) fn list(
         .copied()
         .chain(remote_prompts.ended_prompts().map(|(id, _)| id))
         .collect();
-    response.ended.append(&mut answered_ids);
     response.reasons =
         remote_prompts.ended_prompts().map(|(id, reason)| (id, reason.to_owned())).collect();
     response.away = is_away(cx.tx)?;
@@ -204,17 +170,6 @@ pub(super) fn answer(
     }
     if params.always && !engine.approvals.ended_prompt_ids().contains(&id) {
         return allow_always(engine, cx, call, &params);
-    }
-    if let Some(stopped) =
-        stopped_calls::list_unblocked_calls(engine, cx, None)?.iter().find(|call| call.id == id)
-    {
-        if allow && engine.ipc.person_input_source(call.conn()).is_none() {
-            let words = "this lets a guarded turn run a call, so it must be typed in a terminal or a paired browser";
-            return Err(CallError::refused(Code::Forbidden, words));
-        }
-        let decision = approvals::build_decision(allow, params.reason, &[]);
-        stopped_calls::record_answer(engine, cx, stopped, &decision)?;
-        return Ok(HandlerResponse::Now(Done::OK));
     }
 
     let refuse = |words| Err(CallError::refused(Code::InvalidState, words));

@@ -16,9 +16,9 @@ use serde_json::Value;
 use super::{
     HandlerResponse, HandlerResult, IpcCallContext, activity, agents, answer, approval, approver,
     card, channel, collision, contact, contacts, conv, daemon, deletion, device, directory, events,
-    exposure, follow_ups, grant, group, history, identity, inbox, item, mail, msg, news, notice,
-    offer, peek, people, person, reminders, request, scope, search, secret_scan, sent, session,
-    share, task, tau, team, unknown_session_error, wake, web, why, window, worker,
+    grant, group, held, history, identity, inbox, item, mail, msg, news, notice, offer, peek,
+    people, person, reminders, request, scope, search, secret_scan, sent, session, share, task,
+    tau, team, unknown_session_error, wake, web, why, window, worker,
 };
 use crate::clients::ipc::{IpcConnections, ReplyHandle};
 use crate::clients::sessions;
@@ -283,13 +283,7 @@ fn prepare(
         method,
         params,
     )?;
-    let call = IpcCallContext {
-        reply: reply.clone(),
-        session,
-        access,
-        credential,
-        is_allowed_by_person: false,
-    };
+    let call = IpcCallContext { reply: reply.clone(), session, access, credential, released: None };
     if method.credential_scan() != CredentialScan::RefuseInHandler {
         call.refuse_secrets(cx)?;
     }

@@ -6,6 +6,7 @@ use messaging_core::consent::{AskLevel, Levels, Subject};
 use messaging_core::limits::TRUST_DEFAULT_MS;
 use messaging_core::time::Ms;
 use messaging_ipc::agent_list::{AgentList, AgentLists};
+use messaging_ipc::held::{SendGrant, SetSendGrant};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
 use messaging_ipc::results::Done;
@@ -13,16 +14,18 @@ use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
 use messaging_store::StoreReader;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::access::share_list::last_departure;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::local_names::unambiguous_channel;
 use crate::people::consent::{grants, views};
+use crate::store::send_grants::{self, SendGrantRow};
 use crate::store::{agent_lists, channels, grants as rows};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Lists the grants, newest first, and the lapsed ones that need review.
 pub(super) fn list(
-    _: &mut DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
     params: ListGrants,
@@ -31,13 +34,54 @@ pub(super) fn list(
     let matches_filter = |subject: &Subject| only.as_ref().is_none_or(|only| only == subject);
     let mut grants = Vec::new();
     for grant in rows::all(cx.tx)?.iter().filter(|grant| matches_filter(&grant.subject)) {
-        grants.push(views::grant(cx.tx, grant)?);
+        grants.push(views::grant(cx.tx, grant, cx.wall())?);
     }
     let mut review_items = Vec::new();
     for lapsed in rows::reviews(cx.tx)?.iter().filter(|lapsed| matches_filter(&lapsed.subject)) {
         review_items.push(views::lapsed_review_item(cx.tx, lapsed, cx.wall())?);
     }
-    Ok(HandlerResponse::Now(Grants { grants, review: review_items }))
+    let mut send = Vec::new();
+    for grant in send_grants::all(cx.tx)?.iter().filter(|grant| matches_filter(&grant.subject)) {
+        send.push(SendGrant {
+            subject: views::subject(cx.tx, &grant.subject)?,
+            lapsed: engine.rules(cx).has_lapsed(grant),
+        });
+    }
+    Ok(HandlerResponse::Now(Grants { grants, review: review_items, send }))
+}
+
+/// Lets this device's agents write to a person or a channel unseen, or ends that.
+pub(super) fn set_send(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: SetSendGrant,
+) -> HandlerResult<Done> {
+    if params.open
+        && let Some(name) = &params.subject.channel
+    {
+        unambiguous_channel(engine, cx, name)?;
+    }
+    let subject = resolve_subject(cx.tx, params.subject)?;
+    if !params.open {
+        send_grants::delete(cx.tx, &subject)?;
+        return Ok(HandlerResponse::Now(Done::OK));
+    }
+
+    super::share::require_person(engine, call)?;
+    let mut left_at = None;
+    if let Subject::Person(person) = &subject {
+        if engine.rules(cx).is_own(person) {
+            return Err(invalid_field_error("subject", "you and your own agents need no grant"));
+        }
+        key_directory::ensure_looked_up(engine, person)?;
+        if !engine.realm.has_current_device(person) {
+            return Err(CallError::refused(Code::UnknownAddress, "unknown person"));
+        }
+        left_at = last_departure(&engine.realm, person);
+    }
+    send_grants::put(cx.tx, &SendGrantRow { subject, left_at, restored: false })?;
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Signs a complete grant for a subject. An omitted level gets its default, and omitting all levels
@@ -51,7 +95,7 @@ pub(super) fn set(
     let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
     let grant = grants::sign_replacement_grant(engine, cx, &subject, levels)?;
     grants::store_and_announce(engine, cx, &grant)?;
-    Ok(HandlerResponse::Now(GrantSet { grant: views::grant(cx.tx, &grant)? }))
+    Ok(HandlerResponse::Now(GrantSet { grant: views::grant(cx.tx, &grant, cx.wall())? }))
 }
 
 /// Runs the same checks as `set`, and describes its effect in one sentence.

@@ -6,7 +6,7 @@ use messaging_core::ids::SessionAddress;
 use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
-use messaging_ipc::shapes::{InboxItem, InboxStage};
+use messaging_ipc::shapes::{InboxItem, InboxStage, StageAt};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, inbox};
 use crate::access;
@@ -15,7 +15,7 @@ use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::mail_copies;
-use crate::store::{exchanges, sent_text};
+use crate::store::{exchanges, held_sends, sent_text};
 use crate::transport::{outbox, receipts};
 use crate::turn::ctx::{CallError, TurnContext};
 
@@ -39,6 +39,22 @@ pub(super) fn read(
         }));
     }
     inbox::check_not_taken_away(cx.tx, session, &params.id)?;
+    if let Some(held) = held_sends::record(cx.tx, &params.id)?
+        .filter(|held| held.session == session.id && !held.is_draft())
+        && let Some((stage, code, waiting)) = held.delivery()
+    {
+        let history = vec![StageAt { stage, code, at: held.at }];
+        let sent = ItemRead::Sent {
+            envelope_id: held.id,
+            to: held.summary.to,
+            stage,
+            code,
+            waiting,
+            history,
+            message: None,
+        };
+        return Ok(HandlerResponse::Now(sent));
+    }
     let row =
         mail_copies::message(cx.tx, &params.id)?.filter(|row| row.session == Some(session.id));
     if let Some(row) = &row {

@@ -17,8 +17,8 @@ mod to_person;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, SessionAddress, Ulid};
+use messaging_core::stage::Stage;
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::{Room, Target};
@@ -37,11 +37,11 @@ use crate::engine::DaemonEngine;
 use crate::judging::{self, MailUnderReview};
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
-use crate::store::held;
 use crate::store::judging::JudgedMailDirection;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::TaskRow;
+use crate::store::{held, held_sends};
 use crate::transport::outbox::open_queued;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 use directory::resolve_agent;
@@ -57,15 +57,13 @@ pub(super) fn send(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: latest::Send,
+    params: Send,
 ) -> HandlerResult<Sent> {
-    let is_guarded = params.guarded;
-    let params = Send::from(params);
     check_caller(engine, cx, call, &params)?;
 
     let room = match params.to.clone() {
         Target::Agent(address) => {
-            return mail::send(engine, cx, call, &address, params, is_guarded);
+            return mail::send(engine, cx, call, &address, params);
         }
         Target::Person(person) => Room::Dm(person),
         Target::Channel(name) => Room::Channel(name),
@@ -93,6 +91,16 @@ fn check_caller(
         browsers::check_still_paired(cx, &browser)?;
     }
     Ok(())
+}
+
+/// Brings the stored result of a repeated call up to date, if its message was held then.
+fn refresh_if_held(cx: &TurnContext<'_, '_>, mut sent: Sent) -> CallResult<Sent> {
+    for result in sent.results.iter_mut().filter(|result| result.waiting.is_some()) {
+        let held = held_sends::record(cx.tx, &result.envelope_id)?;
+        (result.stage, result.code, result.waiting) =
+            held.and_then(|held| held.delivery()).unwrap_or((Stage::Accepted, None, None));
+    }
+    Ok(sent)
 }
 
 fn has_extension(params: &Send, name: &str) -> bool {

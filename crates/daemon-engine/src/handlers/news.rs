@@ -1,13 +1,15 @@
 //! `news.*`.
 //! Spec: §11 "After-tool delivery"
 
-use messaging_core::ids::Ulid;
+use std::collections::BTreeSet;
+
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::receipt::ReceiptStage;
-use messaging_ipc::latest::{self, AnsweredCall};
-use messaging_ipc::params::news::{AckNews, Dismiss, SettleNews};
+use messaging_ipc::latest;
+use messaging_ipc::params::news::{AckNews, Dismiss, ListNews, SettleNews};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::news::{NewsEntry, NewsMark, NewsPage, Waited};
-use messaging_ipc::scalars::List;
+use messaging_ipc::scalars::{Email, List};
 use messaging_ipc::window::WaitOutcome;
 
 use super::inbox::load_session_item;
@@ -15,12 +17,12 @@ use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::access::saved_conversations;
 use crate::agents::news::{self, pending_delivery};
 use crate::agents::windows::WindowAbilities;
-use crate::agents::{guard, stopped_calls};
 use crate::clients::{sessions, views};
 use crate::engine::DaemonEngine;
+use crate::realm::RealmState;
 use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::inbox::{self, ItemEvent, UnseenItemFilter};
-use crate::store::{news as rows, sessions as session_rows};
+use crate::store::{news as rows, reminders, sessions as session_rows};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
@@ -29,8 +31,8 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: latest::ListNews,
-) -> HandlerResult<latest::NewsPage> {
+    params: ListNews,
+) -> HandlerResult<NewsPage> {
     let session = call.session()?.id;
     let audience = UnseenItemFilter::of(params.peer.as_ref(), params.peer_turns);
     let unanswered_items = if params.at_stop {
@@ -38,32 +40,44 @@ pub(super) fn list(
     } else {
         Vec::new()
     };
-    let mut page = latest::NewsPage::from(NewsPage {
-        entries: news::list(engine, cx, session, audience, params.limit.as_usize())?,
+    let entries = news::list(engine, cx, session, audience, params.limit.as_usize())?;
+
+    let mut senders = BTreeSet::new();
+    if engine.own_device().is_some_and(|own| own.person.is_hosted()) {
+        senders.extend(entries.iter().filter_map(|entry| match entry {
+            NewsEntry::Item { item, .. } => Some(item.from.person.clone()),
+            NewsEntry::Task { task, .. } => Some(task.peer.person.clone()),
+            _ => None,
+        }));
+        let open_requests = reminders::items_needing_answer(cx.tx, session, audience, cx.wall())?;
+        senders.extend(open_requests.into_iter().map(|item| item.from_person));
+        senders.retain(|person| !engine.rules(cx).is_own(person));
+    }
+    let with_email = |person| plain_email(&engine.realm, &person).map(|email| (person, email));
+
+    Ok(HandlerResponse::Now(NewsPage {
+        emails: senders.into_iter().filter_map(with_email).collect(),
+        entries,
         items: inbox::count_unseen(cx.tx, session, audience)?,
         mark: rows::max_seq(cx.tx)?,
         has_waiter: engine.waiters.has_waiter(session),
         unanswered: views::readable_items(engine, cx, &unanswered_items)?,
-    });
+    }))
+}
 
-    if engine.config.enforces_guard {
-        for id in
-            page.released.entries.iter().map(NewsEntry::id).chain(params.classify.iter().copied())
-        {
-            page.guarded.extend(guard::classify(engine, cx, session, id)?);
-        }
-        for call in stopped_calls::list_unblocked_calls(engine, cx, Some(session))? {
-            let request = page.guarded.iter_mut().find(|mail| mail.id == call.request);
-            match (call.decision, request) {
-                (None, _) => page.awaits_approval = true,
-                (Some(decision), Some(request)) => {
-                    request.answered_calls.push(AnsweredCall::new(call.id, decision));
-                }
-                (Some(_), None) => {}
-            }
-        }
+/// Returns a person's verified address, unless another known person has it too. Its owner chose it, so one that could
+/// hold markup or look-alike letters is left out.
+fn plain_email(realm: &RealmState, person: &PersonId) -> Option<Email> {
+    let email = realm.profile(person).email?;
+    let text = email.as_untrusted();
+    let is_plain = text.len() <= 64
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"@.-_+".contains(&byte));
+    let is_namesake =
+        |other: &PersonId| other != person && realm.profile(other).email.as_ref() == Some(&email);
+    if !is_plain || realm.known_persons().iter().any(is_namesake) {
+        return None;
     }
-    Ok(HandlerResponse::Now(page))
+    Email::parse(text).ok()
 }
 
 /// Removes entries from the news.
@@ -76,7 +90,6 @@ pub(super) fn ack(
     let session = call.session()?;
     let contains_id =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
-    guard::on_news_shown(engine, cx, session.id, &params.ids)?;
     conversation_purposes::apply(cx.tx, session.id, PurposeEvent::NewsShown)?;
     let own_person = engine.own_device().map(|device| device.person.clone());
     for id in &params.ids {

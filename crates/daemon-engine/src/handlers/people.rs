@@ -219,7 +219,7 @@ fn effective_grant(
 ) -> Result<Option<GrantView>, StoreError> {
     let held = grants::get(cx.tx, &Subject::Person(person.clone()))?;
     let stored_grant = held.filter(|grant| is_grant_effective(realm, own, grant));
-    stored_grant.map(|grant| views::grant(cx.tx, &grant)).transpose()
+    stored_grant.map(|grant| views::grant(cx.tx, &grant, cx.wall())).transpose()
 }
 
 fn build_person_view(

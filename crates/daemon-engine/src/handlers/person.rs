@@ -53,7 +53,8 @@ pub(super) fn send(
     if let Some(first) = idempotent_call.stored_result(cx)? {
         return Ok(HandlerResponse::Now(first));
     }
-    let row = chats::write(engine, cx, &draft)?;
+    let id = cx.ulid();
+    let row = chats::write(engine, cx, id, &draft)?;
     let own_dm_room = engine.own_device_and_person().map(|(_, person)| Room::Dm(person));
     if own_dm_room.as_ref() == Some(&params.conversation) {
         causal_budget::reset_for_all_agents(cx)?;

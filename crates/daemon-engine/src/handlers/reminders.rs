@@ -9,6 +9,7 @@ use messaging_core::{output, secrets};
 use messaging_ipc::params::news::EndTurn;
 use messaging_ipc::results::news::TurnEnded;
 use messaging_ipc::shapes::LastWords;
+use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -16,13 +17,14 @@ use super::msg::automatic;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::access;
 use crate::access::reading::ReadingItem;
+use crate::agents::addresses;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
-use crate::agents::{addresses, stopped_calls};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{InboxRow, ItemEvent, UnseenItemFilter};
 use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord};
 use crate::store::sessions::SessionRow;
+use crate::store::tasks;
 use crate::store::{awaited, held_sends, inbox, kv, stalled, workers};
 use crate::turn::ctx::{TurnContext, split_refusal};
 use crate::turn::input::{DaemonEffect, NotificationKind, UserNotification};
@@ -32,9 +34,7 @@ struct AgentTurnEnd<'a> {
     session: &'a SessionRow,
     /// The model's last text, or the error.
     said: String,
-    /// Whether a guarded sender has steered that text, so that no agent may get it.
-    is_guarded: bool,
-    /// The requests for which a stopped call or an answer waits for the person.
+    /// The requests for which an answer waits for the person.
     awaiting_approval: Vec<Ulid>,
 }
 
@@ -66,15 +66,9 @@ pub(super) fn end_turn(
     let session = call.session()?;
     let said = params.error.as_deref().or(params.text.as_deref()).unwrap_or_default();
     let agent_text = secrets::redact(output::clean(said).trim());
-    let mut calls = stopped_calls::list_unblocked_calls(engine, cx, Some(session.id))?;
-    calls.retain(|call| call.decision.is_none());
-    let awaiting_approval = calls
-        .iter()
-        .map(|call| call.request)
-        .chain(held_sends::all(cx.tx)?.into_iter().filter_map(|held| held.answers))
-        .collect();
-    let turn_end =
-        AgentTurnEnd { session, said: agent_text, is_guarded: params.guarded, awaiting_approval };
+    let awaiting_approval =
+        held_sends::waiting(cx.tx)?.into_iter().filter_map(|held| held.answers).collect();
+    let turn_end = AgentTurnEnd { session, said: agent_text, awaiting_approval };
     let audience = UnseenItemFilter::of(params.peer.as_ref(), params.peer_turns);
 
     let mut ended = TurnEnded::default();
@@ -114,7 +108,7 @@ pub(super) fn end_turn(
         }
     }
 
-    if !params.dry_run && params.peer.is_none() && session.tree.is_worker && !params.guarded {
+    if !params.dry_run && params.peer.is_none() && session.tree.is_worker {
         let answer = params.background_since.map(|_| final_text.as_str().into());
         engine.activities.set_answer(session.id, answer);
     }
@@ -145,6 +139,9 @@ fn choose_reminder_action(
     record: &ReminderRecord,
 ) -> Result<ReminderAction, StoreError> {
     let session = ending.session;
+    // A report answers its task's request, and not the latest follow-up.
+    let task = row.task_id.map(|id| tasks::get(cx.tx, &id, TaskRole::Executor)).transpose()?;
+    let request = task.flatten().map_or(row.id, |task| task.request_id);
     let is_question = row.require_reply.is_some();
     let is_mail = row.task_id.is_none() || session.tree.is_worker;
     let is_non_question_mail = is_mail && !is_question;
@@ -164,15 +161,10 @@ fn choose_reminder_action(
                 || reminders::is_awaiting_others(cx.tx, session.id, row.arrived_at)?;
             if may_still_reply { ReminderAction::Wait } else { ReminderAction::TellQuietly }
         }
-        () if params.error.is_some() => ReminderAction::Late(AnswerDelayReason::Failure),
-        () if ending.awaiting_approval.contains(&row.id) => {
-            // A notice would count as the reply to a question, and end its sender's wait.
-            if is_mail {
-                ReminderAction::Wait
-            } else {
-                ReminderAction::Late(AnswerDelayReason::Approval)
-            }
+        () if ending.awaiting_approval.iter().any(|id| [row.id, request].contains(id)) => {
+            ReminderAction::Late(AnswerDelayReason::Approval)
         }
+        () if params.error.is_some() => ReminderAction::Late(AnswerDelayReason::Failure),
         () if params.background_since >= Some(row.arrived_at) => {
             ReminderAction::Late(AnswerDelayReason::Background)
         }
@@ -201,8 +193,7 @@ fn apply_step(
     row: &InboxRow,
     record: &ReminderRecord,
 ) -> Result<(), StoreError> {
-    let is_withheld = ending.is_guarded && has_own_consent_class(row) && !record.is_typed;
-    let final_text = if is_withheld { "" } else { ending.said.as_str() };
+    let final_text = ending.said.as_str();
     let combined_text = join_agent_texts(&record.said, final_text);
     let (said, so_far) =
         if has_own_consent_class(row) { (final_text, combined_text.as_str()) } else { ("", "") };
@@ -299,7 +290,10 @@ fn answer_for_agent(
             ending.session,
             row,
             parts,
-            automatic::ReplyKind::Automatic { wakes: true, delay },
+            automatic::ReplyKind::Automatic {
+                wakes: delay != Some(AnswerDelayReason::Approval),
+                delay,
+            },
         );
         return split_refusal(reply_result).map(drop);
     };

@@ -2,34 +2,32 @@
 //! Spec: §6.9 "Holds", §8.2 "Consent"
 
 pub(super) mod delivered;
-pub(super) mod outgoing;
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_core::json;
+use messaging_core::peer_text::PeerText;
 use messaging_ipc::latest;
-use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::results::request::{AnswerPreview, RequestText};
-use messaging_ipc::shapes::{Approved, TypedIn};
+use messaging_ipc::params::consent::{AnswerRequest, GetRequest, RevokeApproval};
+use messaging_ipc::results::request::{AnswerPreview, RequestText, RevokedApprovals};
+use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
 use super::answer::earlier_answers;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, exposure};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::access::Permit;
-use crate::agents::guard::as_request;
-use crate::agents::unapproved;
-use crate::clients::views::{readable_content, readable_with_chain, to_inbox_item};
+use crate::agents::{held_messages, unapproved};
+use crate::clients::views::{message_text, readable_content, readable_with_chain, to_inbox_item};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
+use crate::judging;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::PersonsAnswer;
 use crate::people::consent::{answers, views};
-use crate::store::inbox::InboxRow;
 use crate::store::{
-    contacts, conversations, guard, held, held_sends, inbox, sessions, suggestions,
+    contacts, conversations, guarded_mail, held, held_sends, inbox, request_approvals, sessions,
+    suggestions,
 };
-use crate::turn::ctx::{CallError, CallResult, TurnContext};
-use crate::{inbound, judging};
+use crate::turn::ctx::{CallError, TurnContext};
 
 /// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
 /// requests, then suggestions.
@@ -47,29 +45,28 @@ pub(super) fn list(
             None => cx.log(LogEvent::HeldDamaged { device }),
         }
     }
-    let own = engine.active_member()?.me;
-    requests
-        .extend(held_sends::all(cx.tx)?.into_iter().map(|held| outgoing::as_request(own, held)));
     for item in unapproved::withheld(cx, None)? {
-        requests.extend(as_request(cx.tx, item)?);
+        requests.extend(views::delivered_request(item));
     }
-    if params.stopped || params.delivered {
-        for item in guard::latest_actionable(cx.tx, !params.delivered, cx.wall())?.into_iter().rev()
-        {
+    if params.delivered {
+        for item in guarded_mail::latest_actionable(cx.tx, cx.wall())?.into_iter().rev() {
             if !engine.rules(cx).is_blocked(&item.from_person)? {
-                requests.extend(as_request(cx.tx, item)?);
+                requests.extend(views::delivered_request(item));
             }
         }
     }
     if params.stopped {
         for item in unapproved::list(engine, cx)? {
             if requests.iter().all(|request| request.id() != item.id) {
-                requests.extend(as_request(cx.tx, item)?);
+                requests.extend(views::delivered_request(item));
             }
         }
     }
-    for request in &mut requests {
-        exposure::add_warning(cx.tx, request)?;
+    let own = engine.active_member()?.me;
+    for held in held_sends::waiting(cx.tx)? {
+        // A draft is listed in place of its question.
+        requests.retain(|request| !held.is_draft() || Some(request.id()) != held.answers);
+        requests.push(held_messages::as_request(own, held));
     }
     for row in contacts::open(cx.tx, cx.wall())? {
         let device = row.device;
@@ -91,7 +88,13 @@ pub(super) fn get(
 ) -> HandlerResult<latest::RequestText> {
     let with_text = |text: String| latest::RequestText::from(RequestText { text: text.into() });
     if let Some(held) = held_sends::get(cx.tx, &id)? {
-        return Ok(HandlerResponse::Now(with_text(outgoing::text(cx.tx, &held)?)));
+        let held_call = held_sends::call(cx.tx, &id)?;
+        let mut result = with_text(held_call.readable_text());
+        result.editable = Some(held_call.editable_text().into());
+        result.files = held_call.files();
+        result.question =
+            held.answers.map(|request| text_of_request(cx.tx, &request)).transpose()?.flatten();
+        return Ok(HandlerResponse::Now(result));
     }
 
     let mut result;
@@ -106,7 +109,7 @@ pub(super) fn get(
         agent = row.shown.map(|shown| shown.to);
     } else if let Some(item) = inbox::by_id(cx.tx, &id)?
         && (item.awaits_person(cx.wall())
-            || guard::actionable_by_id(cx.tx, &id, cx.wall())?.is_some()
+            || guarded_mail::actionable_by_id(cx.tx, &id, cx.wall())?.is_some()
             || crate::agents::exchanges::received(engine, cx)?
                 .iter()
                 .any(|exchange| exchange.id == id))
@@ -128,6 +131,18 @@ pub(super) fn get(
     Ok(HandlerResponse::Now(result))
 }
 
+/// Returns the text of a message that is held or delivered.
+fn text_of_request(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<PeerText>, StoreError> {
+    let message = match (held::by_id(view, id)?, inbox::by_id(view, id)?) {
+        (Some(row), _) => {
+            held::contents(view, &row)?.map(|(_, payload)| payload["message"].clone())
+        }
+        (None, Some(item)) => inbox::message(view, &Permit::for_person(&item))?,
+        (None, None) => None,
+    };
+    Ok(message.map(|message| message_text(&message).into()))
+}
+
 /// Applies the person's answer.
 pub(super) fn answer(
     engine: &mut DaemonEngine,
@@ -136,18 +151,15 @@ pub(super) fn answer(
     params: latest::AnswerRequest,
 ) -> HandlerResult<latest::Answered> {
     if let Some(held) = held_sends::get(cx.tx, &params.id)? {
-        return outgoing::answer(engine, cx, call, &held, &params).map(HandlerResponse::Now);
+        return super::held::answer(engine, cx, call, held, &params).map(HandlerResponse::Now);
     }
 
-    let latest::AnswerRequest { id, answer, all, act, fresh, redacted, .. } = params;
-    if fresh.is_some() {
-        super::share::require_person(engine, call)?;
-        let is_text = |item: &InboxRow| item.task_id.is_none() && item.attachments == 0;
-        let waiting = [unapproved::list(engine, cx)?, unapproved::withheld(cx, None)?].concat();
-        if !waiting.iter().any(|item| item.id == id && is_text(item)) {
-            check_held_question(cx.tx, &id)?;
-        }
-        engine.shares.is_due = true;
+    let latest::AnswerRequest { id, answer, all, act, redacted, .. } = params;
+    if params.text.is_some() {
+        return Err(super::invalid_field_error(
+            "text",
+            "only your own agent's held message can be edited",
+        ));
     }
     if act && engine.ipc.person_input_source(call.conn()).is_none() {
         let error_message = "this gives the agent your instruction, so it must be typed in a terminal or a paired browser";
@@ -159,21 +171,12 @@ pub(super) fn answer(
         answers::find_answered_request(cx.tx, &id, answer, all, approval_kind, cx.wall())?;
     super::offer::check_answer(engine, cx, &request, answer, approval_kind)?;
     delivered::check_answer(engine, cx, &request, answer, approval_kind)?;
-    let reaches_window = matches!(answer, Answer::Once | Answer::Always) && fresh.is_none();
-    if reaches_window && engine.ipc.person_input_source(call.conn()) != Some(TypedIn::Terminal) {
-        exposure::refuse_if_exposed(cx.tx, &request)?;
-    }
 
     if redacted {
         judging::redact_request(cx.tx, &id)?;
     }
 
-    let follow_ups = params
-        .follow_ups
-        .map(|are_allowed| crate::agents::follow_ups::prepare(engine, cx, &id, are_allowed))
-        .transpose()?
-        .flatten();
-    let choice = PersonsAnswer { answer, approved: approval_kind, follow_ups, fresh };
+    let choice = PersonsAnswer { answer, approved: approval_kind };
     let mut result = answers::apply_answer(engine, cx, &request, choice)?;
     if let AnsweredRequest::Asks { items, rows, .. } = &request {
         for row in rows {
@@ -190,29 +193,15 @@ pub(super) fn answer(
             }
         }
     }
+    // The person has decided about the question itself.
+    if choice.is_yes() {
+        for id in &result.answered {
+            held_messages::discard_drafts(cx, id)?;
+        }
+    }
     engine.consent.recheck_mail();
     crate::process::restore::mail::clear_alert_if_done(cx)?;
     Ok(HandlerResponse::Now(result))
-}
-
-/// Refuses a fresh answer to anything but text that waits for approval.
-fn check_held_question(view: &StoreReader<'_>, id: &Ulid) -> CallResult<()> {
-    let row = held::by_id(view, id)?.ok_or_else(|| {
-        CallError::refused(
-            Code::InvalidRequest,
-            "only a text message that its agent has not received can get a fresh answer",
-        )
-    })?;
-    let (_, payload) = held::contents(view, &row)?.ok_or(StoreError::Corrupt)?;
-
-    if json::decode(&payload).is_ok_and(|payload| inbound::is_text_message(&payload)) {
-        Ok(())
-    } else {
-        Err(CallError::refused(
-            Code::InvalidRequest,
-            "a task or a message with attachments cannot get a fresh answer",
-        ))
-    }
 }
 
 /// Describes the effect of an answer in one sentence, without applying it.
@@ -223,7 +212,7 @@ pub(super) fn answer_preview(
     params: AnswerRequest,
 ) -> HandlerResult<AnswerPreview> {
     if let Some(held) = held_sends::get(cx.tx, &params.id)? {
-        return outgoing::preview(engine, held, params.answer).map(HandlerResponse::Now);
+        return super::held::preview(engine, held, params.answer).map(HandlerResponse::Now);
     }
 
     let AnswerRequest { id, answer, all } = params;
@@ -233,4 +222,19 @@ pub(super) fn answer_preview(
     delivered::check_answer(engine, cx, &answer_target, answer, Approved::Answer)?;
     answers::check_answer_to_own(engine, &answer_target, answer, false)?;
     Ok(HandlerResponse::Now(views::answer_preview(engine, cx.tx, &id, answer_target, answer)?))
+}
+
+/// Takes back the approvals whose request or task has this id, and denies those requests.
+pub(super) fn revoke(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    _: &IpcCallContext,
+    params: RevokeApproval,
+) -> HandlerResult<RevokedApprovals> {
+    let mut result = RevokedApprovals::default();
+    for approval in request_approvals::find(cx.tx, &params.id.as_str().to_ascii_uppercase())? {
+        result.stopped += delivered::deny(engine, cx, &approval.request)?;
+        result.ended.push(approval.request);
+    }
+    Ok(HandlerResponse::Now(result))
 }

@@ -6,9 +6,11 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::latest;
 use messaging_ipc::params::inbox::{ListSent, OneSent};
 use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
+use messaging_ipc::shapes::Waiting;
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
@@ -18,7 +20,7 @@ use crate::engine::DaemonEngine;
 use crate::store::mail_copies;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sent::{self, SentRow};
-use crate::store::{held, sent_text, withdrawals};
+use crate::store::{held, held_sends, sent_text, withdrawals};
 use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
@@ -70,6 +72,13 @@ pub(super) fn outbox_status(
             state.held_for = row
                 .to_agent
                 .map(|agent| SessionAddress::new(&row.to_person, &agent, &row.to_label));
+        }
+    }
+    if let Some(held) = held_sends::record(cx.tx, &params.id)? {
+        state.discarded = held.outcome == Some(HeldOutcome::Discarded);
+        if held.outcome.is_none() {
+            state.waiting = Some(Waiting::FOR_PERSON);
+            state.held_for = SessionAddress::parse(&held.summary.to).ok();
         }
     }
     state.delay = engine.outbox.delays.most_serious_cause(cx.tx, OutboxFilter::Of(&params.id))?;

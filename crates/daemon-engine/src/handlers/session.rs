@@ -13,21 +13,23 @@ use messaging_ipc::results::Done;
 use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
+use messaging_ipc::window::AgentWindow;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
-use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use super::{
+    HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error, unknown_session_error,
+};
 use crate::agents::withholding;
 use crate::clients::causal_budget;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
 use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::conversations::ConversationId;
-use crate::store::guarded_senders::ConversationEvent;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
-use crate::store::{conversations, guarded_senders, inbox, notes, workers};
+use crate::store::{conversations, inbox, notes, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{self, ConnId, ProcessId, SupervisedService};
 
@@ -64,7 +66,7 @@ pub(super) fn register(
     let parent = params.parent.as_ref().map(sessions::key_hash).transpose()?;
     let scope = params.scope;
     let proxied = params.proxied;
-    let turn = params.turn.clone();
+    let model = params.model;
     let is_forked = params.forked;
     let opened = params.opens.clone().or_else(|| conversation.clone());
     let state = if hooks == Some(true) { params.state } else { None };
@@ -98,6 +100,16 @@ pub(super) fn register(
         options.lease = Some(lease);
     }
 
+    options.origin.model = model.or(options.origin.model);
+    // Colleagues see the client kind, so an agent's command must not put its own words there.
+    if let Some(known) = known.as_ref().filter(|known| known.closed_at.is_none())
+        && engine.supervisor.is_none()
+        && engine.ipc.is_in_agents_shell(call.conn())
+        && (engine.ipc.is_agents_command(call.conn())
+            || engine.ipc.is_bound_elsewhere(call.conn(), known))
+    {
+        options.agent = known.agent.clone();
+    }
     options.is_running = engine.facts.is_running;
     // A hook or a command connects only for a moment, so its window has yet to return to the new daemon.
     let is_brief = hooks == Some(true) || engine.ipc.is_agents_command(call.conn());
@@ -144,20 +156,7 @@ pub(super) fn register(
             conversation.as_ref().map(|id| id.as_str()),
             is_forked,
         )?;
-        if let Some(turn) = &turn
-            && engine.config.enforces_guard
-        {
-            let event = turn
-                .guarded_for
-                .as_ref()
-                .map_or(ConversationEvent::UnguardedTurn, ConversationEvent::GuardedTurn);
-            guarded_senders::apply(cx.tx, row.id, event)?;
-            if turn.guarded_for.is_some() {
-                conversation_purposes::apply(cx.tx, row.id, PurposeEvent::GuardedTurn)?;
-            }
-        }
         if state == Some(SessionState::Idle) || hooks == Some(false) {
-            guarded_senders::apply(cx.tx, row.id, ConversationEvent::TurnEnded)?;
             conversation_purposes::apply(cx.tx, row.id, PurposeEvent::TurnEnded)?;
         }
     }
@@ -213,9 +212,7 @@ fn follow_conversation(
     let has_new_id = reported.map_or(Ok(false), |id| {
         conversations::set(cx.tx, session.id, &ConversationId::reported(id))
     })?;
-    // A waiter may have reported the id already.
-    if is_forked && guarded_senders::list(cx.tx, session.id)?.is_empty() {
-        guarded_senders::inherit_all(cx.tx, session.id)?;
+    if is_forked {
         conversation_purposes::inherit_all(cx.tx, session.id)?;
     }
     match before {
@@ -355,7 +352,6 @@ pub(super) fn update(
     }
     // Only a hook has seen a prompt. A worker's comes from its lead.
     if !row.tree.is_worker && !engine.ipc.is_agents_command(call.conn()) {
-        guarded_senders::apply(cx.tx, row.id, ConversationEvent::Prompted)?;
         conversation_purposes::apply(cx.tx, row.id, PurposeEvent::Prompted)?;
         engine.windows.on_prompt(row.id, cx.mono());
     }
@@ -378,6 +374,23 @@ pub(super) fn unregister(
         engine.consent.recheck_mail();
     } else {
         engine.presence.mark_changed();
+    }
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
+/// Records that a window has gone on to another conversation, which has none of the old one's approvals. Any caller
+/// that knows the session's key is authorized.
+pub(super) fn cleared(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: AgentWindow,
+) -> HandlerResult<Done> {
+    let session = rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)?;
+    let session =
+        session.filter(|row| row.closed_at.is_none()).ok_or_else(unknown_session_error)?;
+    if session.kind().has_conversation() && !engine.ipc.is_agents_command(call.conn()) {
+        withholding::on_conversation_left(engine, cx, &session)?;
     }
     Ok(HandlerResponse::Now(Done::OK))
 }

@@ -54,11 +54,7 @@ pub(super) fn set(
         team: params.team,
         per_day: params.per_day.value(),
     };
-    shares::set_policy(
-        cx.tx,
-        share,
-        &SharePolicy { settings: params.settings, askers: Some(askers) },
-    )?;
+    shares::set_policy(cx.tx, share, &SharePolicy { settings: params.settings, askers })?;
     sessions::set_about(cx.tx, share, params.about.as_deref())?;
     RestoredAccess::Share(&params.name).clear_alert(cx.tx)?;
 
@@ -94,8 +90,7 @@ pub(super) fn list(
 ) -> HandlerResult<Shares> {
     let mut result = Shares::default();
     for row in sessions::open(cx.tx)? {
-        let Some(SharePolicy { settings, askers: Some(askers) }) = shares::policy(cx.tx, row.id)?
-        else {
+        let Some(SharePolicy { settings, askers }) = shares::policy(cx.tx, row.id)? else {
             continue;
         };
 

@@ -41,7 +41,6 @@ const MAX_EARLIER: usize = 10;
 
 const BUSY: &str = "This share is busy. Ask again later.";
 const FAILED: &str = "This share could not answer. Its owner has been told.";
-const FRESH_FAILED: &str = "Your question was approved, but it could not be answered. The agent's owner has been told. Ask again later.";
 const REMOVED: &str = "This share was removed.";
 const UNLISTED: &str = "This address no longer answers your questions.";
 const EMPTY: &str = "The question is empty.";
@@ -150,7 +149,7 @@ impl ShareQuestion {
         engine: &DaemonEngine,
         cx: &TurnContext<'turn, '_>,
     ) -> AccessResult<Permit<'turn, &InboxRow>, &'static str> {
-        let is_removed = self.policy.askers.is_some() && self.share.closed_at.is_some();
+        let is_removed = self.share.closed_at.is_some();
         Ok(access::decide(&engine.rules(cx), cx, ReadingItem(&self.item))?.or(Err(if is_removed {
             REMOVED
         } else {
@@ -167,19 +166,16 @@ impl ShareQuestion {
         ahead: u64,
     ) -> Result<bool, StoreError> {
         let message = inbox::message(cx.tx, permit)?.unwrap_or_default();
-        let mut limit_reached_at = None;
-        if let Some(askers) = &self.policy.askers {
-            // Answering an automatic reply could start a loop.
-            if is_automatic(&message) {
-                return self.mark(engine, cx, ReceiptStage::Read).map(|()| false);
-            }
-            limit_reached_at = shares::nth_latest_arrival(
-                cx.tx,
-                &self.item,
-                askers.per_day,
-                cx.wall().minus(DAY_MS),
-            )?;
+        // Answering an automatic reply could start a loop.
+        if is_automatic(&message) {
+            return self.mark(engine, cx, ReceiptStage::Read).map(|()| false);
         }
+        let limit_reached_at = shares::nth_latest_arrival(
+            cx.tx,
+            &self.item,
+            self.policy.askers.per_day,
+            cx.wall().minus(DAY_MS),
+        )?;
 
         let refusal = match limit_reached_at {
             Some(at) => {
@@ -272,12 +268,8 @@ impl ShareQuestion {
         cause: &str,
     ) -> Result<(), StoreError> {
         let name = &self.share.name;
-        let (subject, reply) = match self.policy.askers {
-            Some(_) => (format!("The share {name}"), FAILED),
-            None => (format!("The new conversation for {name}"), FRESH_FAILED),
-        };
         let text = format!(
-            "{subject} could not answer: {}. `messaging log {name}` shows the question, which must be asked again.",
+            "The share {name} could not answer: {}. `messaging log {name}` shows the question, which must be asked again.",
             cause.trim_end_matches('.')
         );
 
@@ -288,7 +280,7 @@ impl ShareQuestion {
         notices::alert(engine, cx, NewAlert { source, person: None, device: None, text, at })?;
 
         inbox::apply(cx.tx, &self.item.id, ItemEvent::ShareRunsCounted(MAX_RUNS))?;
-        self.refuse(engine, cx, reply)
+        self.refuse(engine, cx, FAILED)
     }
 
     /// Replies that there is no answer. While the outbox is full, the question stays for the next pass.
@@ -313,9 +305,6 @@ impl ShareQuestion {
         cx: &mut TurnContext<'_, '_>,
         stage: ReceiptStage,
     ) -> Result<(), StoreError> {
-        if stage == ReceiptStage::Read && self.policy.askers.is_none() {
-            cx.emit(DaemonEffect::ForgetFreshSettings(self.policy.settings));
-        }
         receipts::advance_item_stage(engine, cx, &self.share, &self.item, stage).map(drop)
     }
 }

@@ -3,9 +3,12 @@
 
 use messaging_core::b64;
 use messaging_core::code::Code;
+use messaging_core::delegation::PROVENANCE;
 use messaging_core::file::with_note;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::task::TaskState;
+use messaging_ipc::error::Reason;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::params::task::{
     ArtifactParam, Cancel, CancelAny, Get, GetAny, ListAll, ListTasks, Update,
 };
@@ -15,17 +18,18 @@ use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::{Map, Value, json};
 
-use super::request::outgoing::hold_if_needed;
+use super::held::{self, CallToHold};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::access::holding::Readers;
 use crate::access::saved_conversations;
-use crate::access::unattended::AgentSend;
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
-use crate::agents::windows;
+use crate::agents::{held_messages, windows};
 use crate::engine::DaemonEngine;
-use crate::store::held_sends::{self, HeldCall};
+use crate::realm::EnvelopeRecipient;
+use crate::store::held_sends::{self, HeldCall, HeldSend};
 use crate::store::inbox::InboxEvent;
-use crate::store::sessions::SessionRow;
+use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
 use crate::store::{awaited, exchanges, inbox, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -54,10 +58,28 @@ pub(super) fn get(
             if role == TaskRole::Requester {
                 exchanges::set_outcome_read(cx.tx, &row.request_id)?;
             }
-            return Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)? }));
+            return Ok(HandlerResponse::Now(OneTask {
+                task: view::build_record(cx.tx, &row)?,
+                held: None,
+            }));
         }
     }
+    if held_request(cx, session, &params.task_id)?.is_some() {
+        return Err(CallError::with_reason(Code::NotFound, Reason::HeldForPerson));
+    }
     Err(unknown_task_error())
+}
+
+/// Returns the request of a session's task, if it has yet to leave because the person has not seen it.
+fn held_request(
+    cx: &TurnContext<'_, '_>,
+    session: SessionId,
+    task: &Ulid,
+) -> Result<Option<HeldSend>, StoreError> {
+    let waiting = held_sends::waiting(cx.tx)?;
+    Ok(waiting
+        .into_iter()
+        .find(|held| held.session == session && held.summary.new_task == Some(*task)))
 }
 
 /// Returns a page of a session's tasks, most recently updated first.
@@ -105,7 +127,7 @@ pub(super) fn get_any(
 ) -> HandlerResult<OneTask> {
     let row = find_any_task(cx, &params.task_id)?;
     exchanges::set_outcome_read(cx.tx, &row.request_id)?;
-    Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)? }))
+    Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)?, held: None }))
 }
 
 /// Cancels any session's task for the person: as its requester if possible, otherwise as its
@@ -173,18 +195,11 @@ pub(super) fn update(
     }
     executor::check_transition(&row, params.state, params.artifact.is_some())?;
     call.refuse_secrets(cx)?;
-    if params.message.is_some() || params.artifact.is_some() || params.metadata.is_some() {
-        hold_if_needed(engine, cx, call, &send_about(session, &row), || {
-            HeldCall::TaskUpdate(Box::new(params.clone()))
-        })?;
-    }
-    // No report can follow the task's end.
-    if !call.is_allowed_by_person
-        && params.state.is_some_and(|state| state.is_terminal())
-        && held_sends::first_answer(cx.tx, &row.request_id)?.is_some()
-    {
-        let error_message = "the task cannot end while an earlier report waits for your person";
-        return Err(CallError::refused(Code::InvalidState, error_message));
+    if let Some(id) = hold_report_if_needed(engine, cx, call, &row, &params)? {
+        return Ok(HandlerResponse::Now(OneTask {
+            task: view::build_record(cx.tx, &row)?,
+            held: Some(id),
+        }));
     }
 
     let result = params
@@ -199,12 +214,17 @@ pub(super) fn update(
         append: params.append,
         last_chunk: params.last_chunk,
     });
-    let metadata = params.metadata.map(|metadata| metadata.into_members());
+    let mut metadata = params.metadata.map(|metadata| metadata.into_members());
+    // Only a receiving daemon writes this member, so the person is not shown it.
+    if let Some(members) = &mut metadata {
+        members.remove(PROVENANCE);
+    }
     let report = ExecutorReport { state, artifact, metadata, delay: None };
     let author = TaskReportAuthor { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::apply_report(engine, cx, row, report, author)?;
     if let Some(parts) = result
         && params.state != Some(TaskState::Working)
+        && call.released.is_none()
     {
         windows::show_answer(engine, cx.tx, &row.request_id, parts)?;
     }
@@ -218,7 +238,61 @@ pub(super) fn update(
         awaited::take_question(cx.tx, session.id, &row.id)?;
         engine.activities.record_progress_report(session.id, row.id);
     }
-    Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)? }))
+    Ok(HandlerResponse::Now(OneTask { task: view::build_record(cx.tx, &row)?, held: None }))
+}
+
+/// Holds a report that the person has to see, and returns its id. A bare state passes, unless an earlier report waits.
+fn hold_report_if_needed(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    task: &TaskRow,
+    params: &Update,
+) -> CallResult<Option<Ulid>> {
+    if call.released.is_some() {
+        return Ok(None);
+    }
+    let has_content =
+        params.message.is_some() || params.artifact.is_some() || params.metadata.is_some();
+    let requester = peer_of(task);
+    let readers = Readers::Session(&requester, None);
+    let mut cause =
+        if has_content { held::reason_to_hold(engine, cx, call, readers)? } else { None };
+
+    // The requester has to get the reports in their order.
+    for earlier in held_sends::answers_to(cx.tx, &task.request_id)?.into_iter().rev() {
+        let HeldCall::TaskUpdate(mut report) = held_sends::call(cx.tx, &earlier.id)? else {
+            continue;
+        };
+        if (Update { key: params.key.clone(), ..(*report).clone() }) == *params {
+            return Ok(Some(earlier.id));
+        }
+        if report.state.is_some_and(TaskState::is_terminal) {
+            return Err(CallError::refused(
+                Code::InvalidState,
+                "the task's last report already waits for your person",
+            ));
+        }
+        if !has_content {
+            report.state = params.state;
+            held_sends::put(cx.tx, &earlier, Some(&HeldCall::TaskUpdate(report)))?;
+            return Ok(Some(earlier.id));
+        }
+        cause = cause.or(Some(earlier.summary.cause));
+        break;
+    }
+
+    let Some(cause) = cause else { return Ok(None) };
+    let report = CallToHold {
+        call: HeldCall::TaskUpdate(Box::new(params.clone())),
+        cause,
+        readers,
+        to: SessionAddress::new(&task.peer_person, &task.peer_agent, &task.peer_label).to_string(),
+        answers: Some(task.request_id),
+        is_new_task: false,
+        asks: false,
+    };
+    Ok(Some(held::hold(engine, cx, call, report)?.id))
 }
 
 /// Cancels a task as its requester. As always, the record changes when the executor's status
@@ -230,28 +304,35 @@ pub(super) fn cancel(
     params: Cancel,
 ) -> HandlerResult<Cancelled> {
     let session = call.session()?;
+    if let Some(request) = held_request(cx, session.id, &params.task_id)? {
+        held_messages::finish(cx, request, HeldOutcome::Discarded, None)?;
+        return Err(CallError::refused(
+            Code::NotFound,
+            "the task had not left this device, and is now withdrawn",
+        ));
+    }
     let row = requester::load_requested_task(cx, session, &params.task_id)?;
     call.refuse_secrets(cx)?;
     let reason = params.reason.as_ref().map(|reason| reason.as_str());
     // A cancel must not wait, but its reason is the agent's text.
-    if reason.is_some() && engine.rules(cx).reason_to_hold(&send_about(session, &row))?.is_some() {
+    if reason.is_some()
+        && held::reason_to_hold(engine, cx, call, Readers::Session(&peer_of(&row), None))?.is_some()
+    {
         return Err(CallError::refused(
             Code::InvalidRequest,
-            "text for this recipient needs your person's approval now, so cancel without a reason",
+            "text for this recipient needs your person's approval, so cancel without a reason",
         ));
     }
     let (row, sent) = requester::cancel(engine, cx, Some(session.id), row, reason)?;
     Ok(HandlerResponse::Now(Cancelled { task: view::build_record(cx.tx, &row)?, sent }))
 }
 
-fn send_about<'a>(session: &'a SessionRow, task: &'a TaskRow) -> AgentSend<'a> {
-    AgentSend {
-        from: session,
-        persons: std::slice::from_ref(&task.peer_person),
-        agent: Some(&task.peer_agent),
-        answers: Some(task.request_id),
-        is_guarded: None,
-        is_new_task: false,
+fn peer_of(task: &TaskRow) -> EnvelopeRecipient {
+    EnvelopeRecipient {
+        person: task.peer_person.clone(),
+        device: task.peer_device,
+        label: task.peer_label.clone(),
+        agent: Some(task.peer_agent.clone()),
     }
 }
 

@@ -5,13 +5,12 @@
 //! window's server and its hook, which runs only for the person's own answer, report the same one.
 
 use messaging_core::code::Code;
-use messaging_core::consent::ConsentClass;
 use messaging_core::json;
 use messaging_core::payload::MessagePayload;
-use messaging_core::peer_text::PeerText;
 use messaging_core::random;
 use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::latest::{HoldCause, HoldReasons, RequestView};
+use messaging_ipc::held::DraftBasis;
+use messaging_ipc::latest::{HoldCause, HoldReasons, RequestText, RequestView};
 use messaging_ipc::params::consent::{self, Answer, GetRequest};
 use messaging_ipc::results::Done;
 use messaging_ipc::window::{
@@ -21,16 +20,17 @@ use messaging_ipc::window::{
 use messaging_store::{StoreError, StoreReader};
 
 use super::activity::find_agent_by_key;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, request};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, answer, not_found, request};
 use crate::agents::exchanges;
-use crate::agents::guard::as_request;
-use crate::agents::windows::{self, OpenForm, PAUSE_MS};
+use crate::agents::held_messages;
+use crate::agents::windows::{self, FormDraft, OpenForm, PAUSE_MS};
+use crate::clients::authorship;
 use crate::engine::DaemonEngine;
 use crate::people::consent::views;
 use crate::people::notices::verified_name;
 use crate::store::held::HeldRequestRow;
 use crate::store::sessions::SessionRow;
-use crate::store::{held, inbox};
+use crate::store::{conversations, held, held_sends, inbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
 /// Returns each line once. Any caller that knows the session's key is authorized.
@@ -54,9 +54,8 @@ pub(super) fn open_form(
     params: AgentWindow,
 ) -> HandlerResult<OpenedForm> {
     let session = find_agent_by_key(engine, cx.tx, &params.key)?;
-    let is_server = session.agent.as_str() == FORM_HARNESS
-        && engine.ipc.session(call.conn(), &session.key_hash) == Some(session.id)
-        && engine.ipc.process_ancestry(call.conn()).is_started_by_window;
+    let is_server = session.agent.as_str() == windows::FORM_HARNESS
+        && authorship::is_windows_server(&engine.ipc, cx.tx, call.conn(), &session)?;
     if !is_server {
         return Err(forbidden(
             "only the server that a Claude Code window has started can open a form",
@@ -66,7 +65,7 @@ pub(super) fn open_form(
     let seconds = if params.keeps_form_open { LONG_FORM_SECONDS } else { FORM_SECONDS };
     let mut result = OpenedForm::default();
     if std::mem::take(&mut engine.windows.state_of(session.id).is_form_due) {
-        if windows::accepts_form(engine, cx, &session)? {
+        if windows::accepts_form(engine, &session) {
             result.form = open_next_form(engine, cx, call, &session, seconds)?;
         } else {
             // A turn has begun meanwhile, so ask when it ends.
@@ -91,7 +90,7 @@ fn open_next_form(
 
     for request in requests {
         let sender = &request.peer.person;
-        let Some(text) = text_for_form(engine, cx, call, &request, session)? else {
+        let Some(content) = text_for_form(engine, cx, call, &request)? else {
             engine
                 .windows
                 .state_of(session.id)
@@ -116,33 +115,40 @@ fn open_next_form(
             token,
             expires_at,
             confirmed: None,
+            draft: FormDraft::NotChosen,
         });
 
-        let sender = verified_name(&engine.realm, sender);
-        let mut form = RequestForm::new(token, sender, text, request.offers_follow_ups);
-        form.request = Some(request.id);
-        form.answerable = request.answerable;
-        form.for_person = request.session != session.name;
-        return Ok(Some(form));
+        let owner = engine.own_device().map(|own| verified_name(&engine.realm, &own.person));
+        return Ok(Some(RequestForm {
+            token,
+            request: request.id,
+            sender: verified_name(&engine.realm, sender),
+            owner: owner.unwrap_or_default(),
+            text: content.released.text,
+            earlier: content.earlier,
+            conversation: conversations::reported(cx.tx, session.id)?,
+            answerable: request.answerable,
+            for_person: request.session != session.name,
+            is_reply: request.is_reply && request.session == session.name,
+        }));
     }
     Ok(None)
 }
 
-/// Returns a request's whole text, if it has no attachment and no warning. One for the window's agent must also be guarded.
+/// Returns a request's whole text, if it has no attachment and no warning.
 fn text_for_form(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     request: &OpenExchange,
-    window: &SessionRow,
-) -> Result<Option<PeerText>, StoreError> {
+) -> Result<Option<RequestText>, StoreError> {
     let id = request.id;
     let view = match (held::by_id(cx.tx, &id)?, inbox::by_id(cx.tx, &id)?) {
-        _ if request.task_id.is_some() && !request.answerable => None,
+        _ if !request.answerable && !request.is_reply => None,
         (Some(row), None) if has_only_text(cx.tx, &row)? => {
             views::held_request(&engine.rules(cx), row)
         }
-        (None, Some(item)) if item.attachments == 0 => as_request(cx.tx, item)?,
+        (None, Some(item)) if item.attachments == 0 => views::delivered_request(item),
         _ => None,
     };
     let Some(RequestView::Message(message) | RequestView::Task(message)) = view else {
@@ -156,14 +162,12 @@ fn text_for_form(
     let is_plain = warnings == HoldReasons::default()
         && message.flags.is_empty()
         && message.chain.as_ref().is_none_or(|chain| chain.depth < 2 && chain.scope.is_none())
-        && message.person == request.peer.person
-        && (request.session != window.name
-            || engine.rules(cx).class_of(&message.person)? == ConsentClass::Guarded);
+        && message.person == request.peer.person;
     Ok(match split_refusal(request::get(engine, cx, call, GetRequest { id }))? {
         Ok(HandlerResponse::Now(found))
             if is_plain && found.text.as_untrusted().len() <= FORM_BYTES =>
         {
-            Some(found.released.text)
+            Some(found)
         }
         _ => None,
     })
@@ -210,97 +214,108 @@ pub(super) fn answer_form(
     let AnswerForm { key, token, choice, text, .. } = params;
     let now = cx.mono();
     let session = find_agent_by_key(engine, cx.tx, &key)?;
-    let is_accepted = windows::accepts_form(engine, cx, &session)?;
-    // A written answer needs no agent, so it also counts for a question that has moved to another window.
-    let waiting = if choice == FormChoice::Write {
-        exchanges::received(engine, cx)?.into_iter().filter(|request| request.answerable).collect()
-    } else {
-        windows::refresh_requests(engine, cx, &session)?
-    };
+    // No choice but `Show` needs the agent, so the others also count for a question that has moved to another window.
+    let waiting = exchanges::received(engine, cx)?;
 
     let window = engine.windows.state_of(session.id);
     let form = window
         .form
         .take_if(|form| form.token == token && form.server == call.conn() && now < form.expires_at);
-    let form = form.ok_or_else(|| not_found(NOT_OPEN))?;
+    let mut form = form.ok_or_else(|| not_found(NOT_OPEN))?;
     // A request that arrived while the form was open has ended the pause, and still gets its form.
     window.forms_paused_until = window.forms_paused_until.map(|_| now.plus(PAUSE_MS));
     cx.mark_session_changed(session.id);
 
-    let mut result = AnsweredForm::default();
-    match (choice, &text, waiting.into_iter().find(|request| request.id == form.request)) {
-        (FormChoice::Later, ..) => {}
-        (FormChoice::Unfit, ..) => {
+    let closed = Ok(HandlerResponse::Now(AnsweredForm::default()));
+    // The server reports a draft by itself, after the person has chosen to have one.
+    let is_draft = choice == FormChoice::Draft && form.draft == FormDraft::Running;
+    match choice {
+        FormChoice::Later => return closed,
+        FormChoice::Unfit => {
             window.requests.entry(form.request).or_default().needs_terminal = true;
             window.forms_paused_until = None;
+            return closed;
         }
-        _ if form.confirmed != Some((choice, text.clone())) => {
+        _ if !is_draft && form.confirmed != Some((choice, text.clone())) => {
             return Err(forbidden("our hook did not see you give it"));
         }
-        (.., None) => {
-            engine.windows.on_late_answer(session.id, form.request);
-            return Err(not_found(windows::explain_late_answer(cx.tx, &form.request)?));
+        _ => {}
+    }
+    let is_open = |request: &OpenExchange| {
+        request.id == form.request && !request.allowed && (request.answerable || request.is_reply)
+    };
+    let Some(request) = waiting.into_iter().find(is_open) else {
+        engine.windows.on_late_answer(session.id, form.request);
+        return Err(not_found(windows::explain_late_answer(cx.tx, &form.request)?));
+    };
+
+    call.refuse_secrets(cx)?;
+    match (choice, text) {
+        (FormChoice::Draft, Some(text)) if is_draft => {
+            form.draft = FormDraft::Shown(answer::hold_draft(
+                engine,
+                cx,
+                request,
+                &text,
+                DraftBasis::PrivateWork,
+            )?);
         }
-        // No agent takes part, so a turn that has begun does not matter.
-        (FormChoice::Write, Some(text), _) => {
-            window.forms_paused_until = None;
-            call.refuse_secrets(cx)?;
-            super::answer::send_answer(engine, cx, &form.request, text)?;
-            if let Some(item) = inbox::by_id(cx.tx, &form.request)? {
-                engine.windows.reset_budgets(session.id, item.from_person);
+        (FormChoice::Draft, _) => form.draft = FormDraft::Running,
+        (FormChoice::Next, _) | (FormChoice::Write, None) => {}
+        (choice, text) => {
+            engine.windows.state_of(session.id).forms_paused_until = None;
+            let sender = request.peer.person.clone();
+            apply_choice(engine, cx, call, &session, &form, request, (choice, text.as_deref()))?;
+            if choice != FormChoice::Deny {
+                engine.windows.reset_budgets(session.id, sender);
             }
-        }
-        _ if !is_accepted => {
-            window.forms_paused_until = None;
-            return Err(forbidden(
-                "the agent began a turn meanwhile, so you are asked again when it ends",
-            ));
-        }
-        (FormChoice::Next | FormChoice::Write, ..) => {
-            let token = random::ulid(cx.wall(), cx.rng);
-            window.form = Some(OpenForm { token, confirmed: None, ..form });
-            result.token = Some(token);
-        }
-        (.., Some(request)) => {
-            window.forms_paused_until = None;
-            apply_choice(engine, cx, call, &session, request, choice)?;
+            return closed;
         }
     }
+
+    let token = random::ulid(cx.wall(), cx.rng);
+    engine.windows.state_of(session.id).form = Some(OpenForm { token, confirmed: None, ..form });
+    let mut result = AnsweredForm::default();
+    result.token = Some(token);
     Ok(HandlerResponse::Now(result))
 }
 
+/// Applies a choice that ends the form.
 fn apply_choice(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     session: &SessionRow,
+    form: &OpenForm,
     request: OpenExchange,
-    choice: FormChoice,
+    choice: (FormChoice, Option<&str>),
 ) -> CallResult<()> {
     let id = request.id;
-    if text_for_form(engine, cx, call, &request, session)?.is_none() {
+    let answer = match (choice, form.draft) {
+        ((FormChoice::Write, Some(text)), _) => {
+            return answer::send_answer(engine, cx, &id, text).map(drop);
+        }
+        ((FormChoice::Send, _), FormDraft::Shown(draft)) => {
+            let draft = held_sends::get(cx.tx, &draft)?
+                .ok_or_else(|| not_found("the draft was discarded or replaced"))?;
+            return super::held::release(engine, cx, call, draft, None);
+        }
+        ((FormChoice::Discard, _), _) => return Ok(held_messages::discard_drafts(cx, &id)?),
+        ((FormChoice::Show, _), _) if request.is_reply && request.session == session.name => {
+            Answer::Once
+        }
+        ((FormChoice::Deny, _), _) => Answer::Decline,
+        _ => return Err(forbidden("the form did not offer that")),
+    };
+    if text_for_form(engine, cx, call, &request)?.is_none() {
         return Err(forbidden("the request now needs a terminal"));
     }
 
-    let is_yes = matches!(choice, FormChoice::Once | FormChoice::FollowUps);
-    if is_yes && request.session != session.name {
-        return Err(forbidden("the request is not for this agent"));
-    }
-    let answer = if is_yes { Answer::Once } else { Answer::Decline };
-    let mut params = messaging_ipc::latest::AnswerRequest::from(consent::AnswerRequest {
-        id,
-        answer,
-        all: false,
-    });
-    params.follow_ups = (answer == Answer::Once).then_some(choice == FormChoice::FollowUps);
-    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params)?
+    let params = consent::AnswerRequest { id, answer, all: false };
+    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params.into())?
         && let Some(code) = answered.undelivered.get(&id)
     {
         return Err(CallError::refused(*code, "the request can no longer be delivered"));
-    }
-
-    if is_yes {
-        engine.windows.reset_budgets(session.id, request.peer.person);
     }
     Ok(())
 }
@@ -309,8 +324,6 @@ fn forbidden(words: &'static str) -> CallError {
     CallError::refused(Code::Forbidden, words)
 }
 
-/// The only client kind whose form tells a person's answer from a program's.
-const FORM_HARNESS: &str = "claude-code";
 /// More text than this fits no form.
 const FORM_BYTES: usize = 8_192;
 const NOT_OPEN: &str = "the form is no longer open";

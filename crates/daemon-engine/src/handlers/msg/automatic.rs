@@ -120,7 +120,7 @@ pub(in crate::handlers) fn send_reply(
         &recipient,
         &params,
         &MessageTaskRelation::Nothing,
-        context_id,
+        (context_id, None),
         position,
     );
     let is_answer = matches!(kind, ReplyKind::Answer | ReplyKind::Person);

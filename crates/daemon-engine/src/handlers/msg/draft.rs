@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 use super::MessageTaskRelation;
 use crate::access::outgoing::MailPurpose;
 use crate::clients::causal_budget::CausalPosition;
+use crate::handlers::held::ReservedIds;
 use crate::people::approvers;
 use crate::realm::EnvelopeRecipient;
 use crate::store::sessions::SessionRow;
@@ -28,23 +29,26 @@ pub(super) struct MailDraft<'a> {
     /// Whether to tell the recipient, another of the person's devices, that the person typed this.
     pub(super) marks_typed: bool,
     pub(super) purpose: MailPurpose,
+    /// The envelope's id, if the message was held.
+    id: Option<Ulid>,
     place: CausalPosition,
 }
 
 impl<'a> MailDraft<'a> {
-    /// `answered` is the context id of the message that this one answers.
+    /// `answered` is the context id of the message that this one answers. A held message has its ids already.
     pub(super) fn new(
         cx: &mut TurnContext<'_, '_>,
         session: &'a SessionRow,
         to: &'a EnvelopeRecipient,
         params: &'a Send,
         about: &MessageTaskRelation,
-        answered: Option<String>,
+        (answered, reserved): (Option<String>, Option<ReservedIds>),
         place: CausalPosition,
     ) -> Self {
+        let id = reserved.map(|ids| ids.envelope);
         let message_id = match &params.message_id {
             Some(id) => id.as_str().to_owned(),
-            None => cx.ulid().to_string(),
+            None => id.unwrap_or_else(|| cx.ulid()).to_string(),
         };
         let (task_id, reply_to, context) = match about {
             MessageTaskRelation::Nothing => (None, None, None),
@@ -52,7 +56,9 @@ impl<'a> MailDraft<'a> {
             MessageTaskRelation::Task(row) => {
                 (Some(row.id), Some(row.request_id), Some(&row.context_id))
             }
-            MessageTaskRelation::NewTask { .. } => (Some(cx.ulid()), None, None),
+            MessageTaskRelation::NewTask { .. } => {
+                (Some(reserved.and_then(|ids| ids.task).unwrap_or_else(|| cx.ulid())), None, None)
+            }
         };
         let context_id = match &params.context_id {
             Some(id) => id.as_str().to_owned(),
@@ -69,6 +75,7 @@ impl<'a> MailDraft<'a> {
             reply_to,
             marks_typed: false,
             purpose: about.purpose(),
+            id,
             place,
         }
     }
@@ -117,6 +124,7 @@ impl<'a> MailDraft<'a> {
     /// Builds the outgoing mail for a payload.
     pub(super) fn to_outgoing_mail<'d>(&'d self, payload: &'d Value) -> OutgoingMail<'d> {
         OutgoingMail {
+            id: self.id,
             session: self.session,
             to: self.to,
             message_id: &self.message_id,

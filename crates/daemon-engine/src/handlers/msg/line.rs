@@ -12,32 +12,24 @@ use messaging_core::stage::Stage;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage};
-use messaging_store::{StoreError, StoreReader};
+use messaging_ipc::shapes::{Content, SendResult, TaskOrMessage, Waiting};
 use serde_json::json;
 
 use super::super::idempotency::IdempotentCall;
 use super::super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
+use crate::access::holding::Readers;
 use crate::access::outgoing::check_chat_author;
-use crate::access::unattended::AgentSend;
+use crate::clients::authorship::is_persons_command;
 use crate::engine::DaemonEngine;
-use crate::handlers::request::outgoing::hold_if_needed;
+use crate::handlers::held::{self, CallToHold};
 use crate::membership::key_directory;
 use crate::people::chats::{self, ChatMessageDraft};
 use crate::people::notices;
 use crate::store::held_sends::HeldCall;
 use crate::store::lines::ChatTable;
-use crate::store::sessions::{self, SessionRow};
-use crate::store::{suggestions, workers};
+use crate::store::rooms::RoomKey;
+use crate::store::suggestions;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
-
-/// Whether a session is a worker that runs a plain command of the person's, and no model.
-fn is_persons_command(view: &StoreReader<'_>, session: &SessionRow) -> Result<bool, StoreError> {
-    let is_plain_command =
-        workers::get(view, session.id)?.is_some_and(|worker| worker.harness.is_none());
-    let parent = session.tree.parent.map(|id| sessions::get(view, id)).transpose()?.flatten();
-    Ok(is_plain_command && parent.is_some_and(|parent| parent.is_cli()))
-}
 
 /// Sends one chat message.
 pub(super) fn send(
@@ -53,7 +45,9 @@ pub(super) fn send(
         Room::Channel(name) => session.channels.contains(name),
         Room::Dm(person) => *person == own_person,
     };
-    let is_agent_command = engine.supervisor.is_none() && engine.ipc.is_agents_command(call.conn());
+    let is_agent_command = engine.supervisor.is_none()
+        && call.released.is_none()
+        && engine.ipc.is_agents_command(call.conn());
     if !is_room_allowed && is_agent_command && !is_persons_command(cx.tx, session)? {
         let error_message = "an agent can write only to other agents, its person, and the channels that it was given";
         return Err(CallError::refused(Code::Forbidden, error_message));
@@ -103,25 +97,39 @@ pub(super) fn send(
         &idempotency_params,
     )?;
     if let Some(first) = idempotent_call.stored_result(cx)? {
-        return Ok(HandlerResponse::Now(first));
+        return Ok(HandlerResponse::Now(super::refresh_if_held(cx, first)?));
     }
 
-    let persons = Vec::from_iter(chats::addressees(cx.tx, room)?);
-    let send = AgentSend {
-        from: session,
-        persons: &persons,
-        agent: None,
-        answers: None,
-        is_guarded: Some(false),
-        is_new_task: false,
+    let readers = match &room_key {
+        RoomKey::Dm(person) => Readers::Person(person),
+        RoomKey::Channel(id) => Readers::Channel(id),
     };
-    hold_if_needed(engine, cx, call, &send, || HeldCall::Send(Box::new(params.clone().into())))?;
+    if let Some(cause) = held::reason_to_hold(engine, cx, call, readers)? {
+        let held_call = CallToHold {
+            call: HeldCall::Send(Box::new(params.clone())),
+            cause,
+            readers,
+            to: params.to.to_string(),
+            answers: None,
+            is_new_task: false,
+            asks: false,
+        };
+        let id = held::hold(engine, cx, call, held_call)?.id;
+        let waiting = Some(Waiting::FOR_PERSON);
+        let result =
+            Sent { results: vec![SendResult { waiting, ..build_send_result(params, id, thread) }] };
+        idempotent_call.store_result(cx, &result)?;
+        return Ok(HandlerResponse::Now(result));
+    }
+
+    held::forget_identical(cx, call, params)?;
 
     let is_new_suggestion = match contact {
         Some(email) => check_suggestion(cx, &session.name, email)?,
         None => false,
     };
-    let row = chats::write(engine, cx, &draft)?;
+    let id = call.released.map_or_else(|| cx.ulid(), |ids| ids.envelope);
+    let row = chats::write(engine, cx, id, &draft)?;
     if is_new_suggestion && let Some(email) = contact {
         suggestions::insert(cx.tx, &row.id, &session.name, email, cx.now.wall)?;
         notices::record_request_notice(engine, cx, &row.id, &own_person, Some(&session.name))?;
@@ -211,6 +219,7 @@ fn build_send_result(params: &Send, id: Ulid, thread: Option<Ulid>) -> SendResul
         stage: Stage::Accepted,
         code: None,
         expect: None,
+        waiting: None,
     }
 }
 

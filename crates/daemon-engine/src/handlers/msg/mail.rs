@@ -7,30 +7,29 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::peer_text::PeerText;
+use messaging_core::stage::Stage;
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest;
 use messaging_ipc::params::msg::Send;
 use messaging_ipc::results::session::Sent;
-use messaging_ipc::shapes::{Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn};
+use messaging_ipc::shapes::{Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn, Waiting};
 use serde_json::{Map, Value, json};
 
 use super::directory::is_local_in_directory;
 use super::draft::MailDraft;
-use super::reply_target::{self, RepliedToMessage};
+use super::reply_target::{self, RepliedToMessage, replies_to_answer};
 use super::{
-    MessageTaskRelation, ask_judge, causal_links, has_extension, prepare_own, request,
-    resolve_recipient, task_relation, to_person,
+    MessageTaskRelation, ask_judge, causal_links, has_extension, prepare_own, refresh_if_held,
+    request, resolve_recipient, task_relation, to_person,
 };
-use crate::access::outgoing::{OutgoingContent, check_guarded_mail};
-use crate::access::unattended::AgentSend;
+use crate::access::holding::Readers;
+use crate::access::outgoing::OutgoingContent;
 use crate::agents::addresses::{self, KnownSession};
-use crate::agents::follow_ups::replies_to_answer;
 use crate::agents::tasks::follow_ups::OutgoingFollowUp;
 use crate::agents::{offers, windows};
 use crate::clients::causal_budget::{self};
 use crate::engine::DaemonEngine;
+use crate::handlers::held::{self, CallToHold, ReservedIds};
 use crate::handlers::idempotency::IdempotentCall;
-use crate::handlers::request::outgoing::hold_if_needed;
 use crate::handlers::worker::follow_up::continue_for_message;
 use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::membership::key_directory;
@@ -40,7 +39,7 @@ use crate::store::held_sends::HeldCall;
 use crate::store::inbox::ItemEvent;
 use crate::store::sent::SentRow;
 use crate::store::sessions::SessionRow;
-use crate::store::{awaited, guard, inbox, news, reminders};
+use crate::store::{awaited, conversations, held_sends, inbox, news, reminders};
 use crate::transport::outbound;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -53,7 +52,6 @@ struct MailCall<'a> {
     relation: MessageTaskRelation,
     /// The message that it replies to.
     answered: Option<RepliedToMessage>,
-    is_guarded: bool,
     /// Where the person typed it, if they did.
     typed_in: Option<TypedIn>,
 }
@@ -73,9 +71,8 @@ pub(super) fn send(
     call: &IpcCallContext,
     address: &Address,
     params: Send,
-    is_guarded: bool,
 ) -> HandlerResult<Sent> {
-    let mut mail = MailCall::check(engine, cx, call, address, params, is_guarded)?;
+    let mut mail = MailCall::check(engine, cx, call, address, params)?;
     let idempotency_key = mail.params.idempotency_key.clone();
     let idempotent_call = IdempotentCall::new(
         &mail.session.key_hash,
@@ -84,7 +81,7 @@ pub(super) fn send(
         &idempotency_params(&mail.params),
     )?;
     if let Some(first) = idempotent_call.stored_result(cx)? {
-        return Ok(HandlerResponse::Now(first));
+        return Ok(HandlerResponse::Now(refresh_if_held(cx, first)?));
     }
 
     // Checked after idempotency: the task may have ended since the first call, whose response was
@@ -97,9 +94,12 @@ pub(super) fn send(
 
     let recipients = mail.resolve(engine, cx)?;
     mail.check_recipient(engine, cx, &recipients.to)?;
-    mail.hold_if_needed(engine, cx, &recipients.to)?;
+    if let Some(result) = mail.hold_if_needed(engine, cx, &recipients)? {
+        idempotent_call.store_result(cx, &result)?;
+        return Ok(HandlerResponse::Now(result));
+    }
 
-    let draft = mail.draft(engine, cx, &recipients.to)?;
+    let draft = mail.draft(engine, cx, &recipients.to, call.released)?;
     let row = mail.write(engine, cx, &draft)?;
     let copies = to_person::send_copies(engine, cx, &draft, &row.id, &recipients.other_mailboxes)?;
     let awaits_judge = mail.record(engine, cx, &draft, &row)?;
@@ -109,7 +109,7 @@ pub(super) fn send(
 
     let result = mail.result(row, recipients.expect);
     idempotent_call.store_result(cx, &result)?;
-    if awaits_judge && !call.is_allowed_by_person {
+    if awaits_judge && call.released.is_none() {
         engine.judging.senders.add(call.reply.clone(), result, cx.mono());
         return Ok(HandlerResponse::Later);
     }
@@ -124,7 +124,6 @@ impl<'a> MailCall<'a> {
         call: &'a IpcCallContext,
         address: &'a Address,
         params: Send,
-        is_guarded: bool,
     ) -> CallResult<Self> {
         if params.request.is_some() {
             return Err(invalid_field_error(
@@ -142,17 +141,18 @@ impl<'a> MailCall<'a> {
 
         let typed_in =
             if session.is_cli() { engine.ipc.person_input_source(call.conn()) } else { None };
-        Ok(Self { call, session, address, params, relation, answered, is_guarded, typed_in })
+        Ok(Self { call, session, address, params, relation, answered, typed_in })
     }
 
     /// Makes a message without `replyTo` a reply, if the session is answering a request from that address.
     ///
-    /// As a new request, a guarded turn's answer could wait for the asker's approval or be refused.
-    /// The reply to it would also count as awaited, which after `--act` would skip the guard.
+    /// As a new request, the answer could wait for the asker's approval or be refused, and the reply to it would
+    /// count as awaited.
     fn infer_reply(&mut self, cx: &TurnContext<'_, '_>) -> CallResult<()> {
-        if self.is_new_plain_message() {
-            let Self { session, address, is_guarded, .. } = *self;
-            let request = reply_target::request_being_answered(cx, session, address, is_guarded)?;
+        // A person says what they reply to, and a held message answers nothing that came later.
+        if self.is_new_plain_message() && !self.session.is_cli() && self.call.released.is_none() {
+            let Self { session, address, .. } = *self;
+            let request = reply_target::request_being_answered(cx, session, address)?;
             self.answered = RepliedToMessage::find(cx, session, request.as_ref())?;
             self.params.reply_to = request;
         }
@@ -206,32 +206,54 @@ impl<'a> MailCall<'a> {
         check_share(engine, cx, to, &self.params)?;
         OutgoingContent::Mail { from: self.session, purpose, reply_to: self.params.reply_to }
             .check(&engine.rules(cx), to)?;
-        if self.is_guarded {
-            check_guarded_mail(&engine.rules(cx), to, purpose)?;
-        }
         Ok(())
     }
 
-    /// Stores the call and fails, if the person must allow it first.
+    /// Stores the call and returns its result, if the person must see it first.
     fn hold_if_needed(
         &self,
-        engine: &mut DaemonEngine,
+        engine: &DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
-        to: &EnvelopeRecipient,
-    ) -> CallResult<()> {
-        let send = AgentSend {
-            from: self.session,
-            persons: std::slice::from_ref(&to.person),
-            agent: to.agent.as_ref(),
-            answers: self.params.reply_to,
-            is_guarded: Some(self.is_guarded),
-            is_new_task: kind_of(&self.params) == TaskOrMessage::Task,
+        MailRecipients { to, expect, .. }: &MailRecipients,
+    ) -> CallResult<Option<Sent>> {
+        let readers = Readers::Session(to, self.params.reply_to);
+        let Some(cause) = held::reason_to_hold(engine, cx, self.call, readers)? else {
+            return held::forget_identical(cx, self.call, &self.params).map(|()| None);
         };
-        hold_if_needed(engine, cx, self.call, &send, || {
-            let mut held = latest::Send::from(self.params.clone());
-            held.guarded = self.is_guarded;
-            HeldCall::Send(Box::new(held))
-        })
+        // The agent learns now if the message could never leave, for example because it is too large.
+        let draft = self.draft(engine, cx, to, None)?;
+        outbound::prepare(engine, cx, &draft.to_outgoing_mail(&draft.payload()))?;
+        if let MessageTaskRelation::NewTask { parent: Some(parent) } = &self.relation {
+            request::check_chain(engine, cx, &draft, parent)?;
+        }
+
+        let agent = to.agent.as_ref().unwrap_or(&self.address.session);
+        let is_new_task = kind_of(&self.params) == TaskOrMessage::Task;
+        let call = CallToHold {
+            call: HeldCall::Send(Box::new(self.params.clone())),
+            cause,
+            readers,
+            to: SessionAddress::new(&to.person, agent, &to.label).to_string(),
+            answers: self.params.reply_to,
+            is_new_task,
+            asks: is_new_task || has_extension(&self.params, REPLY_EXTENSION),
+        };
+        let held = held::hold(engine, cx, self.call, call)?;
+
+        let ids = ReservedIds { envelope: held.id, task: held.summary.new_task };
+        let draft = self.draft(engine, cx, to, Some(ids))?;
+        let result = SendResult {
+            to: held.summary.to,
+            envelope_id: held.id,
+            message_id: draft.message_id,
+            context_id: PeerText::new(draft.context_id),
+            task_id: draft.task_id,
+            stage: Stage::Accepted,
+            code: None,
+            expect: *expect,
+            waiting: Some(Waiting::FOR_PERSON),
+        };
+        Ok(Some(Sent { results: vec![result] }))
     }
 
     fn draft<'d>(
@@ -239,13 +261,15 @@ impl<'a> MailCall<'a> {
         engine: &DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
         to: &'d EnvelopeRecipient,
+        reserved: Option<ReservedIds>,
     ) -> CallResult<MailDraft<'d>> {
         let Self { session, params, relation, .. } = self;
         let context = self.answered.as_ref().map(|answered| answered.context.clone());
         let links = causal_links(params, relation);
         let place = causal_budget::chain_position(&engine.config, cx, session, to, &links)?;
 
-        let mut draft = MailDraft::new(cx, session, to, params, relation, context, place);
+        let mut draft =
+            MailDraft::new(cx, session, to, params, relation, (context, reserved), place);
         if self.typed_in.is_some()
             && let Some(device) = approvers::other_own_device(engine, &to.device)
         {
@@ -292,9 +316,11 @@ impl<'a> MailCall<'a> {
         row: &SentRow,
     ) -> CallResult<bool> {
         let Self { session, params, .. } = self;
-        if row.stage.is_final() {
+        // An agent whose message was held does not get this call's result.
+        if row.stage.is_final() && self.call.released.is_none() {
             news::forget_sent(cx.tx, row)?;
         } else if let Some(request) = &params.reply_to
+            && self.call.released.is_none()
             && engine.windows.is_tracking(session.id)
             && !engine.rules(cx).is_own(&row.to_person)
         {
@@ -316,12 +342,18 @@ impl<'a> MailCall<'a> {
         if expects_reply {
             reminders::set_asks(cx.tx, &row.id)?;
         }
-        if self.is_guarded {
-            guard::set_sent_under_guard(cx.tx, &row.id)?;
-        }
         // A plain reply earns no wake, or two agents could keep waking each other.
         if expects_reply || params.reply_to.is_none() {
             awaited::expect_reply(cx.tx, &row.id)?;
+            // A window can go on to another conversation while its message is held.
+            let held = self.call.released.map(|ids| held_sends::get(cx.tx, &ids.envelope));
+            let asker = match held.transpose()?.flatten() {
+                Some(held) => held.summary.conversation,
+                None => conversations::reported(cx.tx, session.id)?,
+            };
+            if let Some(conversation) = asker {
+                awaited::set_asker(cx.tx, &row.id, &conversation)?;
+            }
         }
         if let Some(task) = &params.task_id {
             awaited::take_question(cx.tx, session.id, task)?;
@@ -346,6 +378,7 @@ impl<'a> MailCall<'a> {
             stage: row.stage,
             code: row.code,
             expect: if row.stage.is_final() { None } else { expect },
+            waiting: None,
         };
         Sent { results: vec![result] }
     }

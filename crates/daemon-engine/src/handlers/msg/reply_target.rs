@@ -3,15 +3,16 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
-use messaging_ipc::latest::GuardedSender;
+use messaging_store::{StoreError, StoreReader};
 
+use crate::agents::addresses;
 use crate::engine::DaemonEngine;
 use crate::handlers::invalid_field_error;
 use crate::realm::EnvelopeRecipient;
 use crate::store::inbox::InboxRow;
 use crate::store::mail_copies;
 use crate::store::sessions::SessionRow;
-use crate::store::{guard, inbox};
+use crate::store::{guarded_mail, inbox};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// An item of a session's inbox, or an envelope that the session sent.
@@ -85,18 +86,17 @@ impl RepliedToMessage {
     }
 }
 
-/// Returns the request from `address` that a message without `replyTo` answers. Outside a guarded turn, that is only one allowed with `--act`.
+/// Returns the request from `address` that a message without `replyTo` answers, if it is a guarded sender's or was allowed with `--act`.
 ///
 /// Errors: `invalid_request` if it could answer several questions.
 pub(super) fn request_being_answered(
     cx: &TurnContext<'_, '_>,
     session: &SessionRow,
     address: &Address,
-    is_guarded: bool,
 ) -> CallResult<Option<Ulid>> {
     let is_from_device =
         |item: &InboxRow| address.label.as_ref().is_none_or(|label| *label == item.from_label);
-    let mut requests = guard::unanswered_from(cx.tx, session.id, address, is_guarded, cx.wall())?;
+    let mut requests = guarded_mail::unanswered_from(cx.tx, session.id, address, cx.wall())?;
     requests.retain(is_from_device);
     if requests.iter().filter(|item| item.require_reply.is_some()).count() > 1 {
         return Err(invalid_field_error(
@@ -105,11 +105,24 @@ pub(super) fn request_being_answered(
         ));
     }
 
-    if requests.is_empty() && is_guarded {
-        let sender = GuardedSender::new(address.person.clone(), Some(address.session.clone()));
-        requests.extend(
-            guard::latest_shown(cx.tx, session.id, &sender, cx.wall())?.filter(is_from_device),
-        );
-    }
     Ok(requests.first().map(|item| item.id))
+}
+
+/// Whether a terminal's message to `to` replies to the answer of another person's agent. Its recipient then treats it as a question.
+pub(super) fn replies_to_answer(
+    engine: &DaemonEngine,
+    view: &StoreReader<'_>,
+    to: &EnvelopeRecipient,
+    reply_to: Option<Ulid>,
+) -> Result<bool, StoreError> {
+    let Some(answer) = reply_to.map(|id| inbox::by_id(view, &id)).transpose()?.flatten() else {
+        return Ok(false);
+    };
+    Ok(answer.reply_to.is_some()
+        && answer.require_reply.is_none()
+        && answer.from_agent == to.agent
+        && answer.from_device == to.device
+        && engine.own_device().is_some_and(|own| own.person != to.person)
+        && !addresses::find_recipient_session(engine, view, to)?
+            .is_some_and(|known| known.is_terminal()))
 }

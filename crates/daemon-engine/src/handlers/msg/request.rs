@@ -55,6 +55,20 @@ pub(super) fn send(
     outbound::send(engine, cx, prepared_mail)
 }
 
+/// Errors: the code with which [`send`] would reject a request on behalf of `parent`.
+pub(super) fn check_chain(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    draft: &MailDraft<'_>,
+    parent: &TaskRow,
+) -> CallResult<()> {
+    let task = draft.task_id.ok_or(StoreError::Other)?;
+    let grants = rows::grants(cx.tx, parent)?.ok_or(StoreError::Corrupt)?;
+    build_delegation_chain(engine, cx, draft, &task, Some(&grants)).map(drop).map_err(|failure| {
+        CallError::refused(failure.code, "this task cannot be passed on to that agent")
+    })
+}
+
 /// Signs this hop, and verifies the whole chain as the recipient will.
 fn build_delegation_chain(
     engine: &DaemonEngine,

@@ -28,9 +28,12 @@ pub(super) fn mailboxes(
     {
         return Ok(Vec::new());
     }
-    // Several mailboxes are no error here. A call that has to wait for the person's presence still does.
+    // Several mailboxes are no error here, nor is none in a team, because one is created on arrival.
+    // A call that has to wait for the person's presence still does.
     match resolve_agent(engine, cx, address) {
         Err(CallError::Refused(refusal)) if refusal.as_code() == Code::AmbiguousAddress => {}
+        Err(CallError::Refused(refusal))
+            if refusal.as_code() == Code::UnknownSession && !address.person.is_hosted() => {}
         Err(error) => return Err(error),
         Ok(_) => {}
     }
@@ -57,7 +60,7 @@ pub(super) fn send_copies(
     let mut copies = Vec::new();
     for to in mailboxes {
         let payload = draft.payload();
-        let mail = outbound::OutgoingMail { to, ..draft.to_outgoing_mail(&payload) };
+        let mail = outbound::OutgoingMail { id: None, to, ..draft.to_outgoing_mail(&payload) };
         if let Ok(prepared) = split_refusal(outbound::prepare(engine, cx, &mail))? {
             let copy = outbound::send(engine, cx, prepared.without_stored_text())?;
             mail_copies::add(cx.tx, &copy.id, first)?;

@@ -1,34 +1,31 @@
 //! Allows or denies a request that has already reached an inbox.
-//! Spec: §6.9 "Enforcement", §11 "Guarded turns"
+//! Spec: §6.9 "Enforcement"
 
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::{GuardedSender, HoldCause};
+use messaging_ipc::latest::HoldCause;
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 
+use crate::access::holding::DENIAL_MS;
 use crate::access::reading::was_taken_up;
 use crate::agents::tasks::endings;
 use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
-use crate::agents::{stages, withholding};
-use crate::clients::sessions::shares::add_for_fresh_answer;
+use crate::agents::{held_messages, stages, withholding};
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::handlers::msg::automatic::{self, ReplyKind};
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::{AllowedRequest, PersonsAnswer};
 use crate::people::notices;
-use crate::store::guarded_senders::ConversationEvent;
 use crate::store::inbox::{InboxRow, ItemEvent, ItemKind};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::SessionRow;
-use crate::store::{
-    guarded_senders, held, held_sends, inbox, request_approvals, sent, sessions, stopped_calls,
-};
+use crate::store::{held, inbox, request_approvals, send_grants, sent, sessions};
 use crate::transport::outbox;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
@@ -73,7 +70,7 @@ pub(super) fn check_answer(
     Ok(())
 }
 
-/// Lets an item wake its agent, or get a fresh answer. Returns why that is not possible.
+/// Lets an item wake its agent. Returns why that is not possible.
 pub(super) fn allow(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -94,18 +91,13 @@ pub(super) fn allow(
         }
         _ => false,
     };
-    stopped_calls::delete(cx.tx, &item.id)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::Reopened)?;
     if !keeps_class {
         approve(cx, item, &agent, choice)?;
     }
 
-    let reader = match choice.fresh {
-        Some(settings) => add_for_fresh_answer(cx, &agent, settings)?,
-        None => agent,
-    };
-    if reader.id != item.session {
-        withholding::release(engine, cx, item, &reader)?;
+    if agent.id != item.session {
+        withholding::release(engine, cx, item, &agent)?;
     }
     cx.mark_session_changed(item.session);
     subscriptions::emit_agent_event(&engine.ipc, cx, &item.session_name);
@@ -118,31 +110,20 @@ fn approve(
     agent: &SessionRow,
     choice: PersonsAnswer,
 ) -> Result<(), StoreError> {
-    // `--act` after a plain yes leaves its follow-ups as they are.
-    let earlier = request_approvals::of_item(cx.tx, item)?;
-    let is_allowed = item.state.approved.is_some()
-        && item.state.withheld.is_none()
-        && earlier.map_or(Ok(false), |approval| approval.is_for(cx.tx, agent))?;
-    if !is_allowed {
-        let from = item.from_agent.as_ref().ok_or(StoreError::Other)?;
-        choice.record(
-            cx,
-            &AllowedRequest {
-                id: item.id,
-                person: &item.from_person,
-                device: item.from_device,
-                from,
-                to: &agent.name,
-            },
-        )?;
-        inbox::apply(cx.tx, &item.id, ItemEvent::JoinedApproval(&item.id))?;
+    let from = item.from_agent.as_ref().ok_or(StoreError::Other)?;
+    AllowedRequest {
+        id: item.id,
+        person: &item.from_person,
+        device: item.from_device,
+        from,
+        to: &agent.name,
     }
-
+    .record(cx)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::TrustLost)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::Approved(choice.approved))
 }
 
-/// Denies a request with all that its approval covered: nothing more of it is read, and no answer leaves.
+/// Denies a request, with the other messages of its task: nothing more of it is read, and no answer leaves.
 /// Returns how many of those messages had no answer yet.
 pub(in crate::handlers) fn deny(
     engine: &mut DaemonEngine,
@@ -160,9 +141,6 @@ pub(in crate::handlers) fn deny(
     let mut stopped = 0;
     for item in request_approvals::items(cx.tx, request)? {
         if !item.state.is_declined {
-            request_approvals::end_follow_ups(cx.tx, |approval| {
-                Some(approval.request) == item.state.approval
-            })?;
             stopped += u64::from(deny_item(engine, cx, &item, item.id == *request)?);
         }
     }
@@ -197,17 +175,19 @@ fn deny_item(
     is_named: bool,
 ) -> Result<bool, StoreError> {
     let session = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
+    let had_held_answer = held_messages::discard_answers(cx, &item.id)?;
     let is_open = match item.task_id {
         Some(_) => item.kind == ItemKind::Task && item.task_ended.is_none(),
-        None => withdraw_answers(engine, cx, item)? && (is_named || item.require_reply.is_some()),
+        None => {
+            (withdraw_answers(engine, cx, item)? || had_held_answer)
+                && (is_named || item.require_reply.is_some())
+        }
     };
 
-    stopped_calls::delete(cx.tx, &item.id)?;
-    held_sends::delete(cx.tx, &item.id)?;
     inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
     notices::ack_mail_notice(cx, &item.id)?;
     if is_open || is_named {
-        stop_agents_answer(engine, cx, item)?;
+        suspend_unseen_sending(cx, item)?;
     }
     if item.state.withheld.is_none() && (session.is_cli() || was_taken_up(cx.tx, item, &session)?) {
         inbox::apply(cx.tx, &item.id, ItemEvent::Declined)?;
@@ -226,30 +206,13 @@ fn deny_item(
     Ok(is_open || has_stopped_result)
 }
 
-/// Keeps a conversation that may have read a request from answering it in a new message.
-pub(in crate::handlers) fn stop_agents_answer(
-    engine: &DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    item: &InboxRow,
-) -> Result<(), StoreError> {
-    // A withheld item lies in an ended session, while its text may be in the window that still has the address.
-    let reader = match item.state.withheld {
-        Some(HoldCause::OtherConversation) => None,
-        Some(_) => sessions::by_name(cx.tx, &item.session_name)?,
-        None => sessions::get(cx.tx, item.session)?,
-    };
-
-    if let Some(reader) = reader
-        && reader.kind().has_conversation()
-        && matches!(item.consent, Some(ConsentClass::Guarded | ConsentClass::Trusted))
-        && inbox::may_be_known(cx.tx, &item.id)?
-    {
-        let guest =
-            if engine.is_this_device(&item.from_device) { item.from_agent.clone() } else { None };
-        let sender = GuardedSender::new(item.from_person.clone(), guest);
-        guarded_senders::apply(cx.tx, reader.id, ConversationEvent::Denied(&sender))?;
+/// Keeps an agent that may have read a denied request from answering it unseen, in a new message.
+fn suspend_unseen_sending(cx: &mut TurnContext<'_, '_>, item: &InboxRow) -> Result<(), StoreError> {
+    if !inbox::may_be_known(cx.tx, &item.id)? {
+        return Ok(());
     }
-    Ok(())
+    let now = cx.wall();
+    send_grants::suspend(cx.tx, &item.session_name, &item.from_person, now, now.plus(DENIAL_MS))
 }
 
 /// Stops the answers to an item that are still in the outbox. Returns whether its sender still lacks one.
@@ -259,7 +222,7 @@ fn withdraw_answers(
     item: &InboxRow,
 ) -> Result<bool, StoreError> {
     let mut has_left = false;
-    let mut has_stopped_one = held_sends::first_answer(cx.tx, &item.id)?.is_some();
+    let mut has_stopped_one = false;
     for answer in sent::answers_to(cx.tx, &item.id)? {
         if answer.stage == Stage::Accepted && !engine.outbox.is_in_flight(&answer.id) {
             outbox::withdraw(&mut engine.outbox, cx, &answer.id)?;

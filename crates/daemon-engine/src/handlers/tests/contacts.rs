@@ -151,7 +151,7 @@ fn health_and_status_report_this_version_and_process() {
     assert_eq!(
         health,
         json!({"state": "running", "relay": "connected", "directory": "ok", "alarm": null, "busy": false,
-               "version": "0.0.0", "storeSchema": 13})
+               "version": "0.0.0", "storeSchema": 14})
     );
     let status = engines.call(0, conn, "daemon.status", json!({})).unwrap();
     assert_eq!((&status["pid"], &status["protocol"]), (&json!(7), &json!(1)));

@@ -216,6 +216,7 @@ fn build_send_result(
         stage: row.stage,
         code: row.code,
         expect: None,
+        waiting: None,
     };
     Ok(Sent { results: vec![result] })
 }

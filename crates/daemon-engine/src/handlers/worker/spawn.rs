@@ -264,9 +264,9 @@ fn request(
         session,
         access: CallAuthorization::Whole,
         credential: None,
-        is_allowed_by_person: false,
+        released: None,
     };
-    match msg::send(engine, cx, &parent_call_context, send_params.into())? {
+    match msg::send(engine, cx, &parent_call_context, send_params)? {
         HandlerResponse::Now(mut sent) => sent.results.pop().ok_or(StoreError::Other.into()),
         HandlerResponse::Later => Err(StoreError::Other.into()),
     }

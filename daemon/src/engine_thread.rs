@@ -349,7 +349,6 @@ impl DaemonEngineThread {
             DaemonEffect::Notify(notification) => self.notifier.send(&notification),
             DaemonEffect::ReadProtectedFolders => self.folder_requests.send_replace(()),
             DaemonEffect::StartShareRun(run, job) => self.shares.start(run, job),
-            DaemonEffect::ForgetFreshSettings(settings) => self.shares.forget(settings),
             DaemonEffect::StopShareRun(run) => self.shares.stop(run),
             DaemonEffect::Judge { call, argv, timeout_seconds, question } => {
                 self.waker.start_judge(call, argv, timeout_seconds, question);

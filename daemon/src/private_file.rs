@@ -52,7 +52,7 @@ pub(crate) fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let write_result =
         files::write_new(&staging_path, bytes).and_then(|()| files::rename(&staging_path, path));
     if let Err(error) = write_result {
-        // Best effort: the error that matters is the first one.
+        // The error that matters is the first one.
         let _ = std::fs::remove_file(&staging_path);
         return Err(error);
     }

@@ -46,12 +46,6 @@ impl ShareRunner {
         self.runs.insert(run, task);
     }
 
-    /// Deletes a fresh answer's settings. If that fails, a later change of the file deletes them.
-    pub(crate) fn forget(&self, settings: Ulid) {
-        let command = build_command(&self.home, "forget");
-        self.runtime.spawn(async move { command?.arg(settings.as_str()).output().await });
-    }
-
     pub(crate) fn stop(&mut self, run: Ulid) {
         if let Some(task) = self.runs.remove(&run) {
             task.abort();
@@ -60,8 +54,7 @@ impl ShareRunner {
 }
 
 async fn run_command(home: &Path, job: &ShareJob) -> io::Result<ShareJobResult> {
-    let mut child =
-        build_command(home, "answer")?.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+    let mut child = build_command(home)?.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
 
     let mut input = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
     input.write_all(format!("{}\n", serde_json::json!(job)).as_bytes()).await?;
@@ -70,10 +63,10 @@ async fn run_command(home: &Path, job: &ShareJob) -> io::Result<ShareJobResult> 
     serde_json::from_slice(&output.stdout).map_err(|_| io::Error::other(output.status.to_string()))
 }
 
-fn build_command(home: &Path, verb: &str) -> io::Result<Command> {
+fn build_command(home: &Path) -> io::Result<Command> {
     let own_program = program::this_program()?;
     let mut command =
         Command::from(program::named(own_program.get_program().as_ref(), "messaging"));
-    command.args(["share", verb, "--home"]).arg(home).stderr(Stdio::null());
+    command.args(["share", "answer", "--home"]).arg(home).stderr(Stdio::null());
     Ok(command)
 }

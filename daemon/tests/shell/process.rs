@@ -75,13 +75,13 @@ fn the_version_needs_no_home() {
     let version = env!("CARGO_PKG_VERSION");
     let (code, stdout, _) = run(messagingd(&["--version"]).env_remove("HOME"));
     assert_eq!(code, Some(0));
-    let line = format!("messagingd {version} (store schema 13, protocol messaging/1)\n");
+    let line = format!("messagingd {version} (store schema 14, protocol messaging/1)\n");
     assert!(stdout.ends_with(&line), "{stdout}");
     let (code, stdout, _) = run(messagingd(&["--version", "--json"]).env_remove("HOME"));
     assert_eq!(code, Some(0));
     // Skip the test harness's own output, which comes first.
     let value: Value = serde_json::from_str(&stdout[stdout.find('{').unwrap()..]).unwrap();
-    assert_eq!(value, json!({"version": version, "storeSchema": 13, "protocol": "messaging/1"}));
+    assert_eq!(value, json!({"version": version, "storeSchema": 14, "protocol": "messaging/1"}));
 }
 
 #[test]

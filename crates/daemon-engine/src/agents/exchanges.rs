@@ -7,8 +7,7 @@
 //!
 //! For example, Ada asks Bob's agent a question. The exchange is `in_transit` until Bob's device confirms it, and then
 //! `needs_approval` until Bob approves. It is `queued` while the agent is woken, `working` during the agent's turn, and
-//! `answered` until Ada reads the answer. If she sends a follow-up, that is a new exchange, even though Bob's approval
-//! covers it.
+//! `answered` until Ada reads the answer. If she sends a follow-up, that is a new exchange.
 //!
 //! The state is not stored, but worked out for each list. Bob's device uses its inbox and sessions (`received`). Ada's
 //! device has only receipts, presence and replies (`sent`), so it knows less. Both apply the same rule (`state`).
@@ -83,8 +82,15 @@ pub(crate) fn received(
     cx: &TurnContext<'_, '_>,
 ) -> Result<Vec<OpenExchange>, StoreError> {
     let mut exchanges = received::held_requests(engine, cx, None)?;
-    let delivered = delivered_requests(engine, cx, OpenRequestFilter::All)?;
-    exchanges.extend(delivered.into_iter().map(|request| request.exchange));
+    for request in delivered_requests(engine, cx, OpenRequestFilter::All)? {
+        // The input that a task needs may be waiting for the person already.
+        let task = request.exchange.task_id;
+        if request.exchange.state != ExchangeState::NeedsInput
+            || !exchanges.iter().any(|held| held.task_id == task)
+        {
+            exchanges.push(request.exchange);
+        }
+    }
     Ok(exchanges)
 }
 

@@ -15,6 +15,7 @@ use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_core::limits::TTL_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{InboxItem, TaskRole, WorkerScope};
@@ -34,7 +35,7 @@ use crate::store::rooms::RoomKey;
 use crate::store::sent::SentRow;
 use crate::store::sessions::{self, SessionId};
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{awaited, backlogs, channels, exchanges};
+use crate::store::{awaited, backlogs, channels, exchanges, held_sends};
 use crate::transport::receipts::is_undecrypted;
 use crate::turn::ctx::TurnContext;
 
@@ -155,13 +156,15 @@ pub(crate) fn list(
         entries.retain(|entry| match entry {
             NewsEntry::Item { item, .. } => engine.is_this_device(&item.from.device),
             NewsEntry::Line { .. } => false,
-            NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } => true,
+            NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } => {
+                true
+            }
         });
     }
     entries.sort_by_key(|entry| match entry {
         NewsEntry::Item { from_terminal: true, .. } => 0,
         NewsEntry::Item { item, .. } if item.steer_key.is_some() => 0,
-        NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } => 1,
+        NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } => 1,
         NewsEntry::Item { .. } => 2,
         NewsEntry::Line { .. } => 3,
     });
@@ -269,6 +272,17 @@ fn entry_from_row(
                 code: Code::Refused,
             })),
         },
+        NewsRowKind::Reviewed => {
+            let Some(held) = held_sends::record(view, &row.id)? else { return Ok(None) };
+            let Some(outcome) = held.outcome else { return Ok(None) };
+            let text = match outcome {
+                HeldOutcome::Edited => {
+                    Some(held_sends::call(view, &held.id)?.editable_text().into())
+                }
+                HeldOutcome::Discarded | HeldOutcome::Expired => None,
+            };
+            Ok(Some(NewsEntry::Reviewed { id: held.id, to: held.summary.to, outcome, text }))
+        }
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };
             let rules = engine.rules(cx);

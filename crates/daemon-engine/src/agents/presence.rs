@@ -3,6 +3,7 @@
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::End;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::limits::{FEATURE_CHARS, PRESENCE_HEARTBEAT_MS, PRESENCE_INTERVAL_MS, TTL_MS};
@@ -19,6 +20,7 @@ use messaging_wire::{Nack, text};
 
 use crate::agents::news::waiters::NewsWaiters;
 use crate::agents::wake;
+use crate::clients::authorship;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::membership::host_wait;
@@ -121,6 +123,7 @@ pub(crate) fn send_presence(
     rows.retain(|row| {
         !row.is_guest && row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own)
     });
+    leave_out_agents_names(engine, cx, &mut rows)?;
     engine.presence.superseded = superseded_sessions(engine, cx.tx)?;
     rows.retain(|row| !engine.presence.superseded.contains(&row.name));
 
@@ -163,6 +166,31 @@ pub(crate) fn send_presence(
     // `fit` has trimmed the payload to a valid size. If sealing fails anyway, nothing is sent.
     if let Ok(envelope) = seal::presence(&request, &active_member.keys.identity.signing) {
         engine.link.send(cx, text::presence(envelope.text.as_str()));
+    }
+    Ok(())
+}
+
+/// Drops the sessions whose names an agent chose, if anybody who is not trusted reads the presence. A name is text too.
+fn leave_out_agents_names(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    rows: &mut Vec<SessionRow>,
+) -> Result<(), StoreError> {
+    let rules = engine.rules(cx);
+    // In a key directory, the whole organisation can ask for it.
+    let mut has_untrusted_reader = engine.realm.directory().is_some();
+    for person in engine.realm.known_persons() {
+        has_untrusted_reader = has_untrusted_reader
+            || (engine.realm.has_current_device(&person)
+                && rules.class_of(&person)? == ConsentClass::Guarded);
+    }
+
+    if has_untrusted_reader && !engine.has_host() {
+        for row in std::mem::take(rows) {
+            if !authorship::has_agents_name(cx.tx, &row)? {
+                rows.push(row);
+            }
+        }
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
 //! Tells the person about requests that a standing permission has delivered, but that wake no agent until they are approved.
-//! Spec: §11 "Guarded turns"
+//! Spec: §11 "Requests in the window"
 
 use messaging_core::ids::SessionName;
 use messaging_core::limits::HELD_TOTAL;

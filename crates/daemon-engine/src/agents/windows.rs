@@ -13,7 +13,6 @@ use messaging_core::time::Mono;
 use messaging_core::window::Windows;
 use messaging_ipc::answer::AnswerText;
 use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::shapes::Approved;
 use messaging_ipc::window::{FormChoice, LineTiming, WindowDisplay};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
@@ -23,10 +22,9 @@ use crate::agents::exchanges;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
-use crate::store::inbox::{self, UnseenItemFilter};
-use crate::store::request_approvals::RequestApproval;
+use crate::store::held_sends::HeldSend;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::{exposures, held, request_approvals, sessions};
+use crate::store::{held, held_sends, inbox, sessions};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
@@ -45,8 +43,8 @@ pub(crate) struct AgentWindows {
 pub(crate) struct AgentWindowState {
     /// The requests that wait for the person.
     pub(crate) requests: BTreeMap<Ulid, RequestInWindow>,
-    /// The unseen follow-ups that have had their line.
-    follow_ups: BTreeSet<Ulid>,
+    /// The agent's held messages that have had their line.
+    held_messages: BTreeSet<Ulid>,
     /// Whether a waiter was told to bring up a form that has not been opened yet.
     pub(crate) is_form_due: bool,
     pub(crate) form: Option<OpenForm>,
@@ -86,6 +84,17 @@ pub(crate) struct OpenForm {
     pub(crate) expires_at: Mono,
     /// The answer that the window's hook saw the person give.
     pub(crate) confirmed: Option<(FormChoice, Option<AnswerText>)>,
+    pub(crate) draft: FormDraft,
+}
+
+/// How far the draft of a form's answer has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FormDraft {
+    NotChosen,
+    /// The person has chosen it, and the window's server runs it.
+    Running,
+    /// It is held under this id, and the form shows it.
+    Shown(Ulid),
 }
 
 /// What a waiter can make its window show.
@@ -202,6 +211,7 @@ pub(crate) fn refresh_requests(
         }
     }
 
+    requests.retain(|request| request.draft.is_none());
     let window = engine.windows.state_of(session.id);
 
     let mut earlier = std::mem::take(&mut window.requests);
@@ -252,7 +262,7 @@ pub(crate) fn take_due_display(
         && abilities
             .lines
             .is_some_and(|timing| timing == LineTiming::Always || session.state == Activity::Idle);
-    let shows_forms = abilities.forms && accepts_form(engine, cx, session)?;
+    let shows_forms = abilities.forms && accepts_form(engine, session);
     if !shows_lines && !shows_forms {
         return Ok(None);
     }
@@ -263,6 +273,10 @@ pub(crate) fn take_due_display(
     }
 
     let window = engine.windows.state_of(session.id);
+    let is_new = |held: &HeldSend| !window.held_messages.contains(&held.id);
+    if shows_lines && held_for_line(cx.tx, session)?.iter().any(is_new) {
+        return Ok(Some(WindowDisplay::Line));
+    }
     if shows_lines && let Some((_, line @ LineProgress::New)) = &mut window.late_answer {
         *line = LineProgress::Due;
         return Ok(Some(WindowDisplay::Line));
@@ -280,20 +294,12 @@ pub(crate) fn take_due_display(
     Ok(is_due.then_some(WindowDisplay::Form))
 }
 
-/// Whether a form may be opened or answered now. It promises a guarded answer, so the guard must be enforced.
-pub(crate) fn accepts_form(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    session: &SessionRow,
-) -> Result<bool, StoreError> {
-    Ok(engine.config.shows_window_forms
-        && engine.config.enforces_guard
-        && session.state == Activity::Idle
-        && !session.tree.is_worker
-        && exposures::get(cx.tx, session.id)?.is_none())
+/// Whether a form may be opened now.
+pub(crate) fn accepts_form(engine: &DaemonEngine, session: &SessionRow) -> bool {
+    engine.config.shows_window_forms && session.state == Activity::Idle && !session.tree.is_worker
 }
 
-/// Returns the lines that the window has yet to show: one for each follow-up, and one for each sender of new requests.
+/// Returns the lines that the window has yet to show: one for its agent's held messages, and one for each sender of new requests.
 ///
 /// A harness may save them where its model can read, so they have nothing that a sender chose, not even an agent's name.
 pub(crate) fn take_lines(
@@ -304,7 +310,8 @@ pub(crate) fn take_lines(
     if !engine.config.shows_window_lines {
         return Ok(Vec::new());
     }
-    let mut lines = take_follow_up_lines(engine, cx, session.id)?;
+    let mut lines =
+        Vec::from_iter(take_held_line(engine.windows.state_of(session.id), cx.tx, session)?);
     let requests = refresh_requests(engine, cx, session)?;
     engine.windows.admit_lines(session.id, &requests, cx.mono());
 
@@ -354,49 +361,60 @@ fn describe_requests(requests: &[&OpenExchange], window: &SessionRow) -> String 
         [request] if !request.answerable && request.task_id.is_some() => {
             ("a task".to_owned(), format!(" {}", short_id(&request.id)))
         }
+        [request] if request.is_reply => {
+            ("a reply".to_owned(), format!(" {}", short_id(&request.id)))
+        }
         [request] => ("a request".to_owned(), format!(" {}", short_id(&request.id))),
         _ => (format!("{} requests", requests.len()), String::new()),
     };
-    if requests.iter().any(|request| request.session != window.name) {
-        format!("{subject} for you. Run `messaging answer{id}` in a terminal.")
-    } else if requests.iter().any(|request| request.answerable) {
-        format!(
-            "{subject} for this agent. In a terminal, run `messaging answer{id}`, or `messaging \
-             allow{id}` to let the agent answer."
-        )
+    let whom = if requests.iter().any(|request| request.session != window.name) {
+        "you"
     } else {
-        format!("{subject} for this agent. Run `messaging allow{id}` in a terminal.")
-    }
+        "this agent"
+    };
+    let command = if requests.iter().all(|request| request.answerable && !request.is_reply) {
+        "answer"
+    } else {
+        "allow"
+    };
+    format!("{subject} for {whom}. Run `messaging {command}{id}` in a terminal.")
 }
 
-fn take_follow_up_lines(
-    engine: &mut DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    session: SessionId,
-) -> Result<Vec<String>, StoreError> {
-    let window = engine.windows.state_of(session);
-    let announced = std::mem::take(&mut window.follow_ups);
-
-    let mut lines = Vec::new();
-    for item in inbox::unseen(cx.tx, session, UnseenItemFilter::All, "[]", UNSEEN_ITEMS)? {
-        let is_follow_up = |approval: &RequestApproval| {
-            approval.request != item.id && item.state.approved == Some(Approved::Answer)
-        };
-        let Some(allowed) = request_approvals::of_item(cx.tx, &item)?.filter(is_follow_up) else {
-            continue;
-        };
-        window.follow_ups.insert(item.id);
-        if !announced.contains(&item.id) {
-            lines.push(format!(
-                "Messaging: {} sent a follow-up ({} more allowed). To end the conversation, run \
-                 `messaging deny {}`.",
-                verified_name(&engine.realm, &item.from_person),
-                allowed.follow_ups,
-                short_id(&allowed.request),
-            ));
-        }
+/// Lists the agent's held messages, but none during a turn of Claude Code, whose model is about to open a dialog for them.
+fn held_for_line(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<Vec<HeldSend>, StoreError> {
+    if session.agent.as_str() == FORM_HARNESS && session.state != Activity::Idle {
+        return Ok(Vec::new());
     }
-    Ok(lines)
+    let mut held = held_sends::waiting(view)?;
+    held.retain(|held| held.session == session.id && !held.is_draft());
+    Ok(held)
+}
+
+/// Returns a line about the agent's messages that have begun to wait for the person.
+fn take_held_line(
+    window: &mut AgentWindowState,
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<Option<String>, StoreError> {
+    let held = held_for_line(view, session)?;
+    let announced =
+        std::mem::replace(&mut window.held_messages, held.iter().map(|held| held.id).collect());
+
+    Ok(match &held[..] {
+        _ if announced.is_superset(&window.held_messages) => None,
+        [only] => Some(format!(
+            "Messaging: a message to {} waits for you. Run `messaging allow {}` in a terminal.",
+            only.summary.recipient,
+            short_id(&only.id)
+        )),
+        _ => Some(format!(
+            "Messaging: {} of this agent's messages wait for you. Run `messaging allow` in a terminal.",
+            held.len()
+        )),
+    })
 }
 
 /// Returns the end of an id, which commands accept for it.
@@ -405,13 +423,13 @@ fn short_id(id: &Ulid) -> &str {
     &text[text.len() - SHORT_ID_CHARS..]
 }
 
+/// The only client kind with a form and a dialog.
+pub(crate) const FORM_HARNESS: &str = "claude-code";
 /// How long "later" lasts, and the span of both budgets.
 pub(crate) const PAUSE_MS: u64 = 600_000;
 /// How many lines, and how many forms without a yes, one person can cause in a window within that span.
 const PER_SENDER: usize = 3;
 const CHECK_MS: u64 = 60_000;
-/// How many unseen items are searched for follow-ups. A hook fetches no more.
-const UNSEEN_ITEMS: u64 = 100;
 const ANSWER_LINES: usize = 10;
 const ANSWER_CHARS: usize = 300;
 const SHORT_ID_CHARS: usize = 6;

@@ -39,13 +39,11 @@ use crate::store::conversations::ConversationId;
 use crate::store::inbox::{InboxRow, ItemEvent, ItemKind};
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
-use crate::store::{
-    conversations, inbox, news, request_approvals, sessions, stopped_calls, tasks, waiting_mail,
-};
+use crate::store::{conversations, inbox, news, request_approvals, sessions, tasks, waiting_mail};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
-/// Checks all waiting mail again, if a rule has changed or if trust or an hour of follow-ups has expired.
+/// Checks all waiting mail again, if a rule has changed or if trust has expired.
 pub(crate) fn run_due(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -99,11 +97,7 @@ pub(crate) fn on_conversation_changed(
     session: &SessionRow,
 ) -> Result<(), StoreError> {
     conversations::take_waiting_approvals(cx.tx, session)?;
-    for mut item in waiting_mail::unfinished(cx.tx, session.id, cx.wall())? {
-        if item.state.has_answered_call && item.state.approved.is_none() {
-            inbox::apply(cx.tx, &item.id, ItemEvent::ApprovalRevoked)?;
-            item.state.has_answered_call = false;
-        }
+    for item in waiting_mail::unfinished(cx.tx, session.id, cx.wall())? {
         let rights = engine.rules(cx).rights_of(&item, session)?;
         if rights != ItemRights::UNCHANGED
             && !(item.stage != Stage::Read && inbox::was_answered(cx.tx, &item)?)
@@ -164,8 +158,10 @@ fn recheck_withheld(
             ItemRights::UNCHANGED
                 if item.state.withheld == Some(HoldCause::OtherConversation)
                     && agent.is_some()
-                    && request_approvals::of_item(cx.tx, &item)?
-                        .map_or(Ok(false), |approval| approval.is_for(cx.tx, &session))? =>
+                    && request_approvals::get(cx.tx, &item.id)?
+                        .map_or(Ok(item.state.is_awaited), |approval| {
+                            approval.is_for(cx.tx, &session)
+                        })? =>
             {
                 release(engine, cx, &item, &session)?
             }
@@ -348,7 +344,6 @@ fn take_from_agent(
     let agent = sessions::get(cx.tx, item.session)?.ok_or(StoreError::Corrupt)?;
     let holder = add_ended_beside(cx, &agent)?.id;
     inbox::apply(cx.tx, &item.id, ItemEvent::Moved(holder))?;
-    stopped_calls::delete(cx.tx, &item.id)?;
     match item.task_id.map(|id| executor::load_task(cx, &id)).transpose()?.flatten() {
         Some(task) if task.request_id == item.id => tasks::move_to_session(cx.tx, &task, holder)?,
         Some(task) => tasks::remove_follow_up(cx.tx, &task, &item.message_id)?,

@@ -29,9 +29,9 @@ use crate::clients::{lineage, sessions};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::notices;
-use crate::store::held;
 use crate::store::sessions::{self as session_rows, SessionId};
 use crate::store::workers::{self, WorkerRow};
+use crate::store::{held, held_sends};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 use crate::turn::input::DaemonEffect;
@@ -210,7 +210,9 @@ pub(crate) fn finish_with_result(
     engine.activities.remove_session(session.id);
     engine.warnings.remove_session(session.id);
 
+    let held = held_sends::waiting(cx.tx)?.into_iter().filter(|held| held.session == session.id);
     let result = WorkerResult {
+        held: held.map(|held| held.id).collect(),
         reason: end.as_ref().map_or(EndReason::Lost, |end| end.reason),
         exit: end.as_ref().and_then(|end| end.exit),
         signal: end.as_ref().and_then(|end| end.signal),
@@ -294,6 +296,9 @@ fn end_task(
     if !result.unread.is_empty() {
         let unread_ids: Vec<&str> = result.unread.iter().map(Ulid::as_str).collect();
         text += &format!(" It never got these messages: {}.", unread_ids.join(", "));
+    }
+    if let Some(sentence) = result.describe_held() {
+        text = format!("{text} {sentence}");
     }
     let text = format!("{text}\n{}", observed.describe(10));
     executor::end(engine, cx, row, state, Some(json!([{"text": text.trim_end()}])))

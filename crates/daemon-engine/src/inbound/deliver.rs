@@ -23,7 +23,7 @@ use super::{from_person, judged, line, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::{self, AccessResult, Permit};
-use crate::agents::{follow_ups, stages, wake};
+use crate::agents::{stages, wake};
 use crate::clients::views::count_attachments;
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
@@ -35,12 +35,10 @@ use crate::people::consent::requests::{self, ContactRequestDecision};
 use crate::people::consent::{cards, sync};
 use crate::people::{approvers, history, notices};
 use crate::realm::{self, RealmDevice, RealmState};
-use crate::store::guard;
 use crate::store::inbox::ItemState;
 use crate::store::inbox::{self, AdmittedMail, InboxRow, ItemEvent, ItemKind};
-use crate::store::request_approvals::ReplyRight;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{awaited, contacts, held, mail_copies, suggestions, tombstones, workers};
+use crate::store::{awaited, contacts, held, mail_copies, sent, suggestions, tombstones, workers};
 use crate::transport::receipts;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -257,6 +255,7 @@ impl IncomingMail<'_> {
             message: self.payload,
             kind: item_kind(self.payload),
             session: Some(session.id),
+            is_reply: false,
             from: self.from,
             to: self.to,
         }
@@ -328,10 +327,12 @@ pub(super) fn hold_or_refuse(
     match denial {
         ArrivalDenial::Refused(code) => Ok(Err(code)),
         ArrivalDenial::NeedsApproval(session) => {
-            holds::hold_for_approval(engine, cx, &mail.approval_request(&session))
+            let mut request = mail.approval_request(&session);
+            request.is_reply = engine.rules(cx).is_plain_reply(mail, &session)?;
+            holds::hold_for_approval(engine, cx, &request)
         }
         ArrivalDenial::NeedsJudge(session, class) => {
-            judged::hold_for_verdict(engine, cx, mail, &session, class, None, None)
+            judged::hold_for_verdict(engine, cx, mail, &session, class, None)
         }
     }
 }
@@ -462,10 +463,7 @@ pub(super) fn store_in_inbox(
         state: ItemState::default(),
     };
 
-    let has_right = match (&admitted.reply_right, &reply_to) {
-        (None, Some(sent)) if is_from_guest => guard::was_sent_unguarded(cx.tx, sent)?,
-        (right, _) => matches!(right, Some(ReplyRight::Awaited | ReplyRight::Free)),
-    };
+    let has_right = admitted.is_free_reply || is_from_guest;
     let is_awaited = is_awaited(cx, &row, &incoming.raw["message"], has_right)?;
     if admitted.asks {
         row.require_reply.get_or_insert(false);
@@ -479,8 +477,10 @@ pub(super) fn store_in_inbox(
     if is_awaited {
         inbox::apply(cx.tx, &row.id, ItemEvent::Awaited)?;
     }
-    if let Some(right) = &admitted.reply_right {
-        follow_ups::use_reply_right(cx.tx, &row, right)?;
+    if admitted.is_free_reply
+        && let Some(answered) = &reply_to
+    {
+        sent::add_unapproved_replies(cx.tx, answered, 1)?;
     }
     row.reply_to = shown_reply_to;
     if class != ConsentClass::Own {
@@ -524,7 +524,7 @@ fn is_awaited(
         (ItemKind::Message, Some(task), _) => awaited::take_question(cx.tx, item.session, task),
         (ItemKind::Message, None, Some(_)) if is_automatic && !item.wake_hint => Ok(false),
         (ItemKind::Message, None, Some(sent)) => {
-            // What a guarded turn asks belongs to its approval, and earns no wake of its own.
+            // A guarded sender's reply that needed an approval wakes through that approval.
             Ok(awaited::take_reply(
                 cx.tx,
                 &item.session_name,

@@ -50,6 +50,7 @@ pub(super) fn confirm_renewal(
 /// Returns the person's mailbox, if that gets mail in place of a session that does not exist.
 ///
 /// A colleague's question thus reaches a device on which no command was ever typed, and their answer outlives the agent that asked.
+/// So does any answer to a worker, whose question may have been held until after its end.
 pub(super) fn mailbox_for_missing_session(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -69,10 +70,12 @@ pub(super) fn mailbox_for_missing_session(
         None => None,
     };
     let is_awaited_answer = match question {
-        Some(question) if is_from_person(mail.from, mail.raw) => {
-            awaited::expects_reply(cx.tx, &question.id)?
+        Some(question) => {
+            let asker = question.session.map(|id| sessions::get(cx.tx, id)).transpose()?.flatten();
+            (is_from_person(mail.from, mail.raw) || asker.is_some_and(|asker| asker.tree.is_worker))
+                && awaited::expects_reply(cx.tx, &question.id)?
         }
-        _ => false,
+        None => false,
     };
     if mail.to.as_str() != mailbox::NAME && !is_awaited_answer {
         return Ok(None);

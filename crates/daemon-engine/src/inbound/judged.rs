@@ -22,7 +22,6 @@ use crate::store::request_approvals::EndedApprovals;
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
-use crate::turn::input::DaemonEffect;
 
 /// Stores a message that passed consent with `class`, until the judge's verdict. Sends no receipt
 /// or notification.
@@ -35,7 +34,6 @@ pub(super) fn hold_for_verdict(
     session: &SessionRow,
     class: ConsentClass,
     approved: Option<Approved>,
-    fresh: Option<Ulid>,
 ) -> Result<StorePayloadResult, StoreError> {
     if !judging::has_room(&engine.config, cx.tx, &incoming.envelope.from.device)? {
         return Ok(Err(Code::RateLimited));
@@ -45,7 +43,6 @@ pub(super) fn hold_for_verdict(
     let request_summary = row.shown.map(|shown| held::HeldRequestSummary {
         approved: approved.is_some(),
         acts: may_act,
-        fresh,
         ..shown
     });
     let row = HeldRequestRow { judged_in: Some(class), shown: request_summary, ..row };
@@ -109,7 +106,6 @@ pub(crate) fn apply_verdict(
     let (envelope, payload) = held::contents(cx.tx, &row)?.ok_or(StoreError::Corrupt)?;
     held::delete(cx.tx, &row)?;
 
-    let fresh = row.shown.as_mut().and_then(|shown| shown.fresh.take());
     let device = row.device;
     let follow_up_task = if row.kind == ItemKind::Message { row.task } else { None };
     let request =
@@ -143,16 +139,10 @@ pub(crate) fn apply_verdict(
                 message,
                 class: consent_class,
                 approved,
-                fresh,
                 was_judged: true,
             },
         )?
     };
-    if let Some(settings) = fresh
-        && (store_result.is_err() || verdict != MailJudgeDecision::Pass)
-    {
-        cx.emit(DaemonEffect::ForgetFreshSettings(settings));
-    }
 
     match store_result {
         Ok(()) => Ok(()),

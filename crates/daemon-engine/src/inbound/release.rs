@@ -4,7 +4,6 @@
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::Checked;
-use messaging_core::ids::Ulid;
 use messaging_core::json;
 use messaging_core::payload::{MessageKind, MessagePayload};
 use messaging_ipc::latest::HoldCause;
@@ -31,8 +30,6 @@ pub(crate) struct ApprovedRequest {
     pub(crate) class: ConsentClass,
     /// How the person approved the request, if they did. It then wakes its agent.
     pub(crate) approved: Option<Approved>,
-    /// The settings with which a new conversation answers it, in place of its agent.
-    pub(crate) fresh: Option<Ulid>,
     /// Whether the judge has already reviewed the request.
     pub(crate) was_judged: bool,
 }
@@ -47,8 +44,7 @@ pub(crate) fn release_held_request(
     cx: &mut TurnContext<'_, '_>,
     released: ApprovedRequest,
 ) -> Result<StorePayloadResult, StoreError> {
-    let ApprovedRequest { envelope, payload, message, class, approved, fresh, was_judged } =
-        released;
+    let ApprovedRequest { envelope, payload, message, class, approved, was_judged } = released;
     let checked_envelope = Checked::read(envelope).map_err(|_| StoreError::Corrupt)?;
     let envelope = checked_envelope.envelope();
     let incoming = as_incoming(&checked_envelope, &payload, &message)?;
@@ -62,19 +58,14 @@ pub(crate) fn release_held_request(
     {
         return Ok(Err(Code::InvalidRequest));
     }
-    let mut admitted_mail =
+    let admitted_mail =
         match admit(engine, cx, &incoming, ArrivalBasis::Released { class, was_judged })? {
             Ok(permit) => permit,
             Err(ArrivalDenial::NeedsJudge(session, class)) => {
-                return judged::hold_for_verdict(
-                    engine, cx, &incoming, &session, class, approved, fresh,
-                );
+                return judged::hold_for_verdict(engine, cx, &incoming, &session, class, approved);
             }
             Err(denial) => return super::deliver::hold_or_refuse(engine, cx, &incoming, denial),
         };
-    if let Some(settings) = fresh {
-        admitted_mail.redirect_to_fresh_answer(cx, settings)?;
-    }
 
     let store_result = match (task, &message.message.task_id) {
         (Some(id), _) => task::create_task(engine, cx, &incoming, admitted_mail, &id),
@@ -84,7 +75,6 @@ pub(crate) fn release_held_request(
     if store_result.is_ok()
         && let Some(approved) = approved
     {
-        inbox::apply(cx.tx, &envelope.id, ItemEvent::JoinedApproval(&envelope.id))?;
         // The judge may have taken so long that another conversation has the address.
         engine.consent.recheck_mail();
         inbox::apply(cx.tx, &envelope.id, ItemEvent::Approved(approved))?;

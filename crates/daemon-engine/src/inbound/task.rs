@@ -21,7 +21,6 @@ use crate::agents::tasks::{self, executor, follow_ups, requester};
 use crate::engine::DaemonEngine;
 use crate::people::consent::holds;
 use crate::realm::RealmDevice;
-use crate::store::exposures;
 use crate::store::inbox::AdmittedMail;
 use crate::store::tasks::{TaskContents, TaskRow};
 use crate::store::{inbox, sessions};
@@ -152,12 +151,6 @@ pub(super) fn on_follow_up(
     }
     match admit(engine, cx, incoming, ArrivalBasis::New)? {
         Ok(admitted) => store_follow_up(engine, cx, incoming, admitted, id),
-        // A follow-up waits for approval only at an exposed conversation.
-        Err(ArrivalDenial::NeedsApproval(session))
-            if exposures::get(cx.tx, session.id)?.is_none() =>
-        {
-            Ok(Err(Code::Refused))
-        }
         Err(denial) => hold_or_refuse(engine, cx, incoming, denial),
     }
 }

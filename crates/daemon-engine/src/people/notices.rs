@@ -356,4 +356,4 @@ pub(crate) fn counts(view: &StoreReader<'_>, now: Ms) -> Result<Counts, StoreErr
 const LINE_UNITS: usize = 120;
 
 /// Ends the title of a notification about a question.
-pub(crate) const HOW_TO_ANSWER: &str = " (messaging answer, or allow)";
+pub(crate) const HOW_TO_ANSWER: &str = " (messaging answer)";

@@ -47,6 +47,8 @@ pub(crate) struct UnsealedEnvelope<'a> {
 
 /// Mail from a session on this device to an agent.
 pub(crate) struct OutgoingMail<'a> {
+    /// The envelope's id, if its agent was given one while the message was held.
+    pub(crate) id: Option<Ulid>,
     pub(crate) session: &'a SessionRow,
     /// The addressed session; `agent` is set.
     pub(crate) to: &'a EnvelopeRecipient,
@@ -126,7 +128,7 @@ pub(crate) fn prepare(
         at: cx.wall(),
     };
     let permit = access::decide(&engine.rules(cx), cx, Sealing { content, envelope })??;
-    let sealed = seal_envelope(engine, cx, &permit)?;
+    let sealed = seal_until(engine, cx, &permit, mail.id, permit.at.plus(TTL_MS))?;
     // The mail was sealed to an outdated record of its recipient, and waits for a new lookup.
     let required_freshness =
         key_directory::pending_freshness(&engine.key_directory, &mail.to.person);
@@ -148,7 +150,7 @@ pub(crate) fn record_refused(
     let refused_at = cx.wall();
     let row = build_sent_row(
         mail,
-        cx.ulid(),
+        mail.id.unwrap_or_else(|| cx.ulid()),
         refused_at,
         refused_at.plus(TTL_MS),
         (Stage::Rejected, Some(code)),

@@ -18,7 +18,7 @@ use messaging_core::time::Mono;
 use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::{Reason, Refusal};
 use messaging_ipc::latest::Delay;
-use messaging_ipc::shapes::Waiting;
+use messaging_ipc::shapes::{Waiting, WaitingCode};
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 
@@ -151,7 +151,10 @@ pub(crate) fn current_deferral(
 ) -> Result<Option<Waiting>, StoreError> {
     let mut deferrals = outbox::deferrals(cx.tx, id, cx.wall())?.into_iter().flatten();
     let shown_deferral = deferrals.find(|(code, _)| delays::SHOWN.contains(code));
-    Ok(shown_deferral.map(|(code, retry_at)| Waiting { code, retry_at }))
+    Ok(shown_deferral.map(|(code, retry_at)| Waiting {
+        code: WaitingCode::Relay(code),
+        retry_at: Some(retry_at),
+    }))
 }
 
 /// Whether the relay's answer to a message or a chat copy is imminent.

@@ -471,8 +471,6 @@ pub enum DaemonEffect {
     StartShareRun(Ulid, Box<ShareJob>),
     /// Ends the processes of a share's run.
     StopShareRun(Ulid),
-    /// Deletes a fresh answer's entry in `shares.json`, which may hold the person's key.
-    ForgetFreshSettings(Ulid),
     /// Runs the judge's command, and answers with [`DaemonInput::Judged`].
     Judge {
         /// Identifies the question.

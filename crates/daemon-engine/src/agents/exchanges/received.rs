@@ -20,10 +20,10 @@ use crate::engine::DaemonEngine;
 use crate::store::exchanges::{self, OpenRequestFilter, OpenRequestRow};
 use crate::store::held_sends;
 use crate::store::inbox::{InboxRow, ItemKind};
-use crate::store::reminders::{self, AnswerDelayReason};
+use crate::store::reminders;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{exposures, held, tasks};
+use crate::store::{held, tasks};
 use crate::turn::ctx::TurnContext;
 
 /// An open exchange whose request is in an inbox.
@@ -47,18 +47,17 @@ pub(super) fn held_requests(
             && agent.is_none_or(|agent| *agent == shown.to)
         {
             let peer = views::peer(&row.person, row.device, &device.label, Some(&shown.from));
-            waiting.push((
-                OpenExchange::new(
-                    row.id,
-                    Direction::In,
-                    peer,
-                    shown.to,
-                    state,
-                    shown.preview.into(),
-                ),
-                row.task,
-                row.kind == ItemKind::Task && !shown.has_attachments,
-            ));
+            let mut exchange = OpenExchange::new(
+                row.id,
+                Direction::In,
+                peer,
+                shown.to,
+                state,
+                shown.preview.into(),
+            );
+            exchange.task_id = row.task;
+            exchange.is_reply = shown.is_reply;
+            waiting.push((exchange, row.kind == ItemKind::Task && !shown.has_attachments));
         }
     }
     for item in crate::agents::unapproved::withheld(cx, agent)? {
@@ -69,27 +68,27 @@ pub(super) fn held_requests(
                 &item.from_label,
                 item.from_agent.as_ref(),
             );
-            waiting.push((
-                OpenExchange::new(
-                    item.id,
-                    Direction::In,
-                    peer,
-                    item.session_name,
-                    state,
-                    item.preview.into(),
-                ),
-                item.task_id,
-                item.kind == ItemKind::Task && item.attachments == 0,
-            ));
+            let mut exchange = OpenExchange::new(
+                item.id,
+                Direction::In,
+                peer,
+                item.session_name,
+                state,
+                item.preview.into(),
+            );
+            exchange.task_id = item.task_id;
+            exchange.is_reply = item.kind == ItemKind::Message
+                && item.reply_to.is_some()
+                && item.require_reply.is_none();
+            waiting.push((exchange, item.kind == ItemKind::Task && item.attachments == 0));
         }
     }
 
     let mut exchanges = Vec::new();
-    for (mut exchange, task, is_text_task) in waiting {
+    for (mut exchange, is_text_task) in waiting {
         if is_ignored(engine, cx, &exchange.peer.person)? {
             continue;
         }
-        exchange.task_id = task;
         if let Some(session) = sessions::by_name(cx.tx, &exchange.session)? {
             add_choices(engine, cx, &mut exchange, &session, is_text_task)?;
         }
@@ -163,8 +162,8 @@ fn progress(
         SessionKind::Agent | SessionKind::Offer | SessionKind::Share => true,
         SessionKind::Guest => false,
     };
-    // An answer that waits for the person is listed in place of its request.
-    if !is_exchange || held_sends::first_answer(view, &item.id)?.is_some() {
+    // An agent's answer that waits for the person is listed in place of its request.
+    if !is_exchange || held_sends::answers_to(view, &item.id)?.iter().any(|held| !held.is_draft()) {
         return Ok(None);
     }
 
@@ -196,7 +195,6 @@ fn progress(
         )));
     }
 
-    let delay = if row.has_stopped_call { Some(AnswerDelayReason::Approval) } else { delay };
     // An idle window may still be making progress: a peer turn runs separately, or the agent waits for a task or a
     // question of its own.
     let works_unseen = condition == AgentCondition::Idle
@@ -207,8 +205,7 @@ fn progress(
     )))
 }
 
-/// Sets the fields that the approval prompt needs: whether the person can write the answer, whether follow-ups are
-/// offered, and whether the agent would run without the guard.
+/// Sets the fields that the approval prompt needs: who can answer, and whether a draft exists.
 fn add_choices(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
@@ -223,17 +220,8 @@ fn add_choices(
             SessionKind::Terminal | SessionKind::Agent | SessionKind::Worker
         );
 
-    // Each follow-up must be guarded, which takes an open window with hooks.
-    exchange.offers_follow_ups = exchange.answerable
-        && exchange.state == ExchangeState::NeedsApproval
-        && engine.config.enforces_guard
-        && session.kind() == SessionKind::Agent
-        && session.hooks
-        && session.kept_at.is_none()
-        && exposures::get(cx.tx, session.id)?.is_none();
-    exchange.unguarded = exchange.state == ExchangeState::NeedsApproval
-        && (!engine.config.enforces_guard
-            || engine.rules(cx).class_of(&exchange.peer.person)? == ConsentClass::Trusted);
+    exchange.separate_session = !exchange.is_reply && engine.waiters.has_peer_turns(session.id);
+    exchange.draft = held_sends::answers_to(cx.tx, &exchange.id)?.first().map(|draft| draft.id);
     Ok(())
 }
 

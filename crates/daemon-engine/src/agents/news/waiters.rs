@@ -12,6 +12,7 @@ use messaging_core::ids::PersonId;
 use messaging_core::presence::Activity;
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::results::news::{NewsEntry, Waited};
 use messaging_ipc::window::WaitOutcome;
 use messaging_store::StoreError;
@@ -23,7 +24,7 @@ use crate::engine::DaemonEngine;
 use crate::store::mail_copies;
 use crate::store::news::{self, NewsRowKind};
 use crate::store::sessions::{self, SessionId};
-use crate::store::{awaited, inbox};
+use crate::store::{awaited, held_sends, inbox};
 use crate::turn::calls::CallKey;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
@@ -40,8 +41,6 @@ pub(crate) struct NewsWaiters {
     budget: Windows<(SessionId, bool)>,
     /// The wakes of the open batch.
     uncharged: Vec<(SessionId, bool)>,
-    /// The sessions whose next wake is not counted.
-    with_free_wake: BTreeSet<SessionId>,
     /// The live sessions whose latest waiter starts peer turns, also between two of its calls.
     with_peer_turns: BTreeSet<SessionId>,
 }
@@ -72,7 +71,6 @@ impl Default for NewsWaiters {
             waking: BTreeMap::new(),
             uncharged: Vec::new(),
             with_peer_turns: BTreeSet::new(),
-            with_free_wake: BTreeSet::new(),
             budget: Windows::new(WAKES, WITHIN_MS),
         }
     }
@@ -110,12 +108,6 @@ impl NewsWaiters {
         self.waking.remove(&session);
         let old = self.by_session.remove(&session);
         old.inspect(|old| old.reply.send_result(cx, &Waited::Replaced)).is_some()
-    }
-
-    /// Makes room for an allowed question and all its follow-ups. Returns what [`Self::reset_wake_budget`] does.
-    pub(crate) fn budget_for_conversation(&mut self, session: SessionId, now: Mono) -> bool {
-        self.with_free_wake.insert(session);
-        self.reset_wake_budget(session, now)
     }
 
     /// Resets a session's wake budget. Returns whether that changed which senders can wake the
@@ -261,9 +253,7 @@ pub(crate) fn run_due(
             answer_for_window(engine, cx, session)?;
             continue;
         };
-        if let Waited::Wake { peer } = &outcome
-            && (peer.is_some() || !engine.waiters.with_free_wake.remove(&session))
-        {
+        if let Waited::Wake { peer } = &outcome {
             engine.waiters.uncharged.push((session, peer.is_some()));
         }
         if outcome == (Waited::Wake { peer: None }) {
@@ -351,12 +341,20 @@ fn other_waking_persons(
                     && awaited::has_repeated_question(cx.tx, session, &task.id)?;
                 (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
             }
+            // An agent that waits for an answer has to learn that none will come.
+            Some(NewsEntry::Reviewed {
+                id,
+                outcome: HeldOutcome::Discarded | HeldOutcome::Expired,
+                ..
+            }) => {
+                if held_sends::record(cx.tx, &id)?.is_some_and(|held| held.summary.asks) {
+                    waking_persons.extend(engine.own_device().map(|own| own.person.clone()));
+                }
+                continue;
+            }
             _ => {
                 let Some(sent_row) = mail_copies::message(cx.tx, &row.id)? else { continue };
-                // What a guarded turn sent must not start a later turn.
-                if row.kind != NewsRowKind::Undelivered
-                    || !crate::store::guard::was_sent_unguarded(cx.tx, &row.id)?
-                {
+                if row.kind != NewsRowKind::Undelivered {
                     continue;
                 }
                 let class = engine.rules(cx).class_of(&sent_row.to_person)?;

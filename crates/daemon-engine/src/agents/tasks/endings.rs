@@ -1,23 +1,24 @@
 //! Ends the tasks that no agent will end: every task reaches a terminal state on both sides.
 //! Spec: §6.3, §6.2
 
+use messaging_core::consent::Subject;
 use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::json;
 
 use super::{executor, requester};
-use crate::agents::withholding;
+use crate::agents::{held_messages, withholding};
 use crate::engine::DaemonEngine;
-use crate::people::notices;
 use crate::store::inbox::{self, ItemEvent};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{held_sends, news, outbox as queue, request_approvals, sessions};
+use crate::store::{held_sends, news, outbox as queue, request_approvals, send_grants, sessions};
 use crate::transport::outbox;
 use crate::turn::ctx::{TurnContext, split_refusal};
 
@@ -124,12 +125,12 @@ pub(crate) fn on_person_blocked(
     person: &PersonId,
 ) -> Result<(), StoreError> {
     withdraw_results(engine, cx, person, |_| true)?;
-    for held in
-        held_sends::all(cx.tx)?.iter().filter(|held| held.summary.person.as_ref() == Some(person))
-    {
-        held_sends::delete(cx.tx, &held.id)?;
-        notices::ack_request_notice(cx, &held.id)?;
+    for held in held_sends::waiting(cx.tx)? {
+        if held.summary.person.as_ref() == Some(person) {
+            held_messages::finish(cx, held, HeldOutcome::Discarded, None)?;
+        }
     }
+    send_grants::delete(cx.tx, &Subject::Person(person.clone()))?;
     request_approvals::end(cx.tx, EndedApprovals::Person(person))?;
     withholding::recheck_all(engine, cx)?;
 

@@ -168,7 +168,7 @@ pub(super) fn add_remote_prompt(
 ) {
     let device = sender.machine;
     let remote_prompts = &mut engine.approvers.remote;
-    let local_prompts = engine.approvals.open().iter().map(|prompt| &prompt.view);
+    let local_prompts = engine.approvals.listed().map(|prompt| &prompt.view);
     if local_prompts.chain(remote_prompts.views()).any(|known| known.id == view.id) {
         return;
     }

@@ -35,7 +35,7 @@ struct ForwardedPromptState {
 }
 
 fn waiting_prompts(approvals: &PermissionPrompts) -> impl Iterator<Item = &PendingPrompt> {
-    approvals.open().iter().filter(|prompt| prompt.waiter.is_some())
+    approvals.listed().filter(|prompt| prompt.waiter.is_some())
 }
 
 /// Returns a prompt as other devices see it. An input with a credential is withheld, so they can only deny it.

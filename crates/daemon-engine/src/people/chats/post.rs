@@ -77,6 +77,7 @@ impl ChatMessageDraft<'_> {
 pub(crate) fn write(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
+    id: Ulid,
     draft: &ChatMessageDraft<'_>,
 ) -> CallResult<ChatMessageRow> {
     let active_member = engine.active_member()?;
@@ -84,7 +85,6 @@ pub(crate) fn write(
     let device = active_member.me.machine;
     let label = active_member.me.label.clone();
 
-    let id = cx.ulid();
     let (targets, conv) = match draft.room {
         RoomKey::Dm(person) => {
             let conversation_metadata =

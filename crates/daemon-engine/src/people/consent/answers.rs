@@ -35,7 +35,7 @@ use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::request_approvals::EndedApprovals;
 use crate::store::suggestions::{self, SuggestionRow};
-use crate::store::{exchanges, guard, request_approvals, sessions, waiting_mail};
+use crate::store::{exchanges, guarded_mail, request_approvals, sessions, waiting_mail};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext, split_refusal};
 
@@ -107,14 +107,9 @@ pub(crate) fn find_answered_request(
         rows: Vec::new(),
         items: vec![item],
     };
-    if let Some(item) = guard::actionable_by_id(view, id, now)?
-        && (approved == Approved::Act || guard::denied_call(view, id)?.is_some())
+    if approved == Approved::Act
+        && let Some(item) = guarded_mail::actionable_by_id(view, id, now)?
     {
-        if approved != Approved::Act && !matches!(answer, Answer::Decline | Answer::Block) {
-            return Err(not_of_the_kind(
-                "this request is already allowed; add --act to let the agent carry it out, or deny it",
-            ));
-        }
         return Ok(delivered(item));
     }
 
@@ -173,12 +168,7 @@ pub(crate) fn apply_answer(
         }
         AnsweredRequest::Asks { person, rows, .. } => (person, rows),
     };
-    check_answer_to_own(
-        engine,
-        request,
-        answer,
-        choice.approved == Approved::Act || choice.fresh.is_some(),
-    )?;
+    check_answer_to_own(engine, request, answer, choice.approved == Approved::Act)?;
     if let Some(grant) = implied_grant(engine, cx, person, answer)? {
         grants::store_and_announce(engine, cx, &grant)?;
     }
@@ -244,7 +234,7 @@ pub(crate) fn answer_one(
     row: &HeldRequestRow,
     choice: PersonsAnswer,
 ) -> Result<Option<Code>, StoreError> {
-    let PersonsAnswer { answer, approved, fresh, .. } = choice;
+    let PersonsAnswer { answer, approved } = choice;
     // Load the contents only for delivery, so that a damaged request can still be declined.
     let contents = match answer {
         Answer::Once | Answer::Always => {
@@ -289,16 +279,14 @@ pub(crate) fn answer_one(
                 Ok(class) => {
                     if class != ConsentClass::Own {
                         let shown = row.shown.as_ref().ok_or(StoreError::Corrupt)?;
-                        choice.record(
-                            cx,
-                            &AllowedRequest {
-                                id: row.id,
-                                person: &row.person,
-                                device: row.device,
-                                from: &shown.from,
-                                to: &shown.to,
-                            },
-                        )?;
+                        AllowedRequest {
+                            id: row.id,
+                            person: &row.person,
+                            device: row.device,
+                            from: &shown.from,
+                            to: &shown.to,
+                        }
+                        .record(cx)?;
                     }
                     let was_judged = row.shown.as_ref().is_some_and(|shown| shown.reason.is_some());
                     let approved_request = ApprovedRequest {
@@ -307,7 +295,6 @@ pub(crate) fn answer_one(
                         message,
                         class,
                         approved: (class != ConsentClass::Own).then_some(approved),
-                        fresh,
                         was_judged,
                     };
                     inbound::release_held_request(engine, cx, approved_request)?.err()

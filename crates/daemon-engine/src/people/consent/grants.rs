@@ -8,6 +8,7 @@ use messaging_core::limits::GRANTS_PER_PERSON;
 use messaging_store::StoreError;
 
 use super::{cards, previews, requests, sync};
+use crate::access::permissions::levels_at;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::notices::{self, NewAlert};
@@ -133,7 +134,5 @@ pub(super) fn current_levels(
     cx: &TurnContext<'_, '_>,
     subject: &Subject,
 ) -> Result<Levels, StoreError> {
-    let stored_levels = grants::get(cx.tx, subject)?.map(|held| held.levels()).unwrap_or_default();
-    let trusted_until = stored_levels.trusted_until.filter(|until| *until > cx.wall());
-    Ok(Levels { trusted_until, ..stored_levels })
+    Ok(grants::get(cx.tx, subject)?.map(|held| levels_at(&held, cx.wall())).unwrap_or_default())
 }

@@ -30,6 +30,8 @@ use crate::turn::ctx::TurnContext;
 
 /// A request that needs the person's approval.
 pub(crate) struct RequestToApprove<'a> {
+    /// Whether it replies to a message of its agent, and asks for no answer.
+    pub(crate) is_reply: bool,
     pub(crate) envelope: &'a Envelope,
     /// The envelope as it arrived.
     pub(crate) wire: &'a Value,
@@ -124,10 +126,10 @@ fn summarize(asked: &RequestToApprove<'_>) -> HeldRequestSummary {
         context: message.context().as_str().to_owned(),
         preview: crate::clients::views::preview(&asked.payload["message"]),
         flags: crate::clients::views::warnings(asked.payload),
+        is_reply: asked.is_reply,
         has_attachments: crate::clients::views::count_attachments(message) > 0,
         approved: false,
         acts: false,
-        fresh: None,
         reason: None,
         outgoing_to: None,
         cause: None,

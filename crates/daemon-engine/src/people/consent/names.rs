@@ -16,8 +16,8 @@ use messaging_store::StoreError;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
 use crate::realm::RealmDevice;
-use crate::store::channel_members;
 use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
+use crate::store::{channel_members, send_grants};
 use crate::turn::ctx::TurnContext;
 
 /// Makes a person's permissions lapse if this was their last device.
@@ -29,7 +29,15 @@ pub(crate) fn on_device_left(
     if engine.realm.team_roster().is_none() || engine.realm.has_current_device(&device.person) {
         return Ok(());
     }
-    match grants::get(cx.tx, &Subject::Person(device.person.clone()))? {
+    let subject = Subject::Person(device.person.clone());
+    if send_grants::get(cx.tx, &subject)?.is_some() {
+        let person = &device.person;
+        let text = format!(
+            "{person} left the team, so your agents' messages to that name wait for you again. See `messaging grant review`."
+        );
+        alert(engine, cx, format!("send{}", device.machine), person, text)?;
+    }
+    match grants::get(cx.tx, &subject)? {
         Some(grant) => suspend_permissions(engine, cx, &grant),
         None => Ok(()),
     }

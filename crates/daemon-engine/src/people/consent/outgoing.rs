@@ -48,6 +48,7 @@ pub(crate) fn hold(
         to: &to,
         kind: if message.kind == MessageKind::Task { ItemKind::Task } else { ItemKind::Message },
         session: None,
+        is_reply: false,
     };
     let (reason, cause) = match why {
         OutgoingHold::Judge(reason) => (Some(reason), None),

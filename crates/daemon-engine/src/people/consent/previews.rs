@@ -46,9 +46,11 @@ pub(super) fn describe_grant(
 /// Describes an answer to `count` requests from `who`.
 pub(super) fn describe_answer(who: &str, to: &SessionName, answer: Answer, count: usize) -> String {
     let sentence = match answer {
-        Answer::Once => format!("Deliver this request from {who} to {to} once, guarded."),
+        Answer::Once => {
+            format!("Give this request from {who} to {to}, which has all its tools for it.")
+        }
         Answer::Always => format!(
-            "Deliver this request from {who}. From now on, an agent of yours that is already working also reads requests from {who} and their agents without asking you."
+            "Deliver this request from {who}. From now on, an agent of yours that is already working also reads requests from {who} and their agents without asking you, and has all its tools for them."
         ),
         Answer::Decline | Answer::Accept => {
             format!("Deny this request from {who}; they will be notified.")
@@ -68,16 +70,6 @@ pub(super) fn describe_contact_answer(who: &str, answer: Answer) -> String {
         Answer::Decline | Answer::Once | Answer::Always => {
             format!("Deny {who}'s message request; they will be notified.")
         }
-    }
-}
-
-/// Describes a refusal of a request for which the guard has denied a call.
-pub(super) fn describe_guard_refusal(who: &str, answer: Answer) -> String {
-    match answer {
-        Answer::Block => describe_block(who),
-        _ => format!(
-            "Refuse the call that your agent needs for {who}. If the request is a task, it fails."
-        ),
     }
 }
 
@@ -141,7 +133,7 @@ fn describe_agent_mail_level(level: AgentMailLevel) -> &'static str {
 
 fn describe_ask_level(level: AskLevel) -> &'static str {
     match level {
-        AskLevel::Open => "are delivered",
+        AskLevel::Open => "are delivered to an agent that has all its tools",
         AskLevel::Request => "need your approval",
         AskLevel::No => "refused",
     }

@@ -7,7 +7,7 @@
 use messaging_core::a2a::Message;
 use messaging_core::code::Code;
 use messaging_core::consent::{
-    Arrived, AskLevel, ChatLevel, Decision, EffectiveChat, Levels, Subject, VerifiedGrant,
+    Arrived, ChatLevel, Decision, EffectiveChat, Levels, Subject, VerifiedGrant,
 };
 use messaging_core::envelope::Envelope;
 use messaging_core::ids::{PersonId, Ulid};
@@ -28,8 +28,8 @@ use crate::events::LogEvent;
 use crate::people::chats::{self, ChatMessageDraft, NewChatMessage};
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
+use crate::store::lines;
 use crate::store::rooms::RoomKey;
-use crate::store::{lines, request_approvals};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -90,11 +90,6 @@ pub(crate) fn apply_grant(
 ) -> Result<(), StoreError> {
     engine.consent.recheck_mail();
     let Subject::Person(person) = &grant.subject else { return Ok(()) };
-    if matches!(grant.chat, Some(ChatLevel::Blocked | ChatLevel::Muted))
-        || grant.ask == Some(AskLevel::No)
-    {
-        request_approvals::end_follow_ups(cx.tx, |approval| approval.person == *person)?;
-    }
 
     let should_accept = match grant.chat {
         Some(ChatLevel::Open) => true,
@@ -213,7 +208,8 @@ pub(crate) fn send(
     let room = RoomKey::Dm(person.clone());
     let draft =
         ChatMessageDraft { files: &[], room: &room, text, thread: None, agent: None, asks: true };
-    let line = chats::write(engine, cx, &draft)?.id;
+    let id = cx.ulid();
+    let line = chats::write(engine, cx, id, &draft)?.id;
     contacts::record_request(cx.tx, person, &line, now)?;
     match grant {
         // This also accepts a request from that person.

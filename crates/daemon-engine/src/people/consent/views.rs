@@ -16,7 +16,9 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::answers::AnsweredRequest;
 use super::{previews, requests};
-use crate::access::AccessRules;
+use crate::access::permissions::levels_at;
+use crate::access::{AccessRules, Permit};
+use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::people::notices;
 use crate::realm::RealmState;
@@ -24,12 +26,16 @@ use crate::store::channels;
 use crate::store::contacts::ContactRow;
 use crate::store::grants::LapsedGrantRow;
 use crate::store::held::{HeldRequestRow, HeldRequestSummary};
-use crate::store::inbox::ItemKind;
+use crate::store::inbox::{InboxRow, ItemKind};
+use crate::store::sessions;
 use crate::store::suggestions::SuggestionRow;
-use crate::store::{guard, sessions};
 
 /// Converts a grant to its IPC view.
-pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<GrantView, StoreError> {
+pub(crate) fn grant(
+    view: &StoreReader<'_>,
+    grant: &ConsentGrant,
+    now: Ms,
+) -> Result<GrantView, StoreError> {
     Ok(GrantView {
         subject: subject(view, &grant.subject)?,
         id: grant.id,
@@ -38,7 +44,7 @@ pub(crate) fn grant(view: &StoreReader<'_>, grant: &ConsentGrant) -> Result<Gran
         resigned_at: grant.resigned_at,
         chat: grant.chat,
         agent_mail: grant.agent_mail,
-        ask: grant.ask,
+        ask: levels_at(grant, now).ask,
         trusted_until: grant.trusted_until,
         discoverable: grant.discoverable,
     })
@@ -62,7 +68,11 @@ pub(crate) fn lapsed_review_item(
     })
 }
 
-fn subject(view: &StoreReader<'_>, subject: &Subject) -> Result<GrantSubject, StoreError> {
+/// Converts a subject to its IPC view.
+pub(crate) fn subject(
+    view: &StoreReader<'_>,
+    subject: &Subject,
+) -> Result<GrantSubject, StoreError> {
     Ok(match subject {
         Subject::Person(person) => GrantSubject::Person { person: person.clone() },
         Subject::Channel(channel) => {
@@ -128,6 +138,31 @@ pub(crate) fn held_request(rules: &AccessRules<'_>, row: HeldRequestRow) -> Opti
         chain: shown.chain,
     };
     Some(request_view(row.kind, HeldAsk::new(view, reasons)))
+}
+
+/// Shows a delivered item as a request. Returns `None` if it has no sending agent.
+pub(crate) fn delivered_request(item: InboxRow) -> Option<RequestView> {
+    let mut reasons = HoldReasons::default();
+    reasons.cause = item.state.withheld;
+
+    let chain = views::to_inbox_item(&Permit::for_person(&item)).chain;
+    let agent = item.from_agent?;
+    let request = messaging_ipc::shapes::HeldAsk {
+        id: item.id,
+        address: SessionAddress::new(&item.from_person, &agent, &item.from_label),
+        person: item.from_person,
+        device: item.from_device,
+        label: item.from_label,
+        agent,
+        to: item.session_name,
+        preview: PeerText::new(item.preview),
+        flags: item.flags,
+        reason: None,
+        held_at: item.arrived_at,
+        exp: item.exp,
+        chain,
+    };
+    Some(request_view(item.kind, HeldAsk::new(request, reasons)))
 }
 
 pub(crate) fn request_view(kind: ItemKind, request: HeldAsk) -> RequestView {
@@ -239,8 +274,6 @@ pub(crate) fn answer_preview(
                 format!("{verb} the message from {from} to {recipient}.")
             } else if is_own {
                 format!("{verb} all {count} of your messages that wait for approval.")
-            } else if guard::denied_call(view, named)?.is_some() {
-                previews::describe_guard_refusal(&name, answer)
             } else {
                 let is_closed =
                     sessions::by_name(view, &to)?.is_some_and(|agent| agent.kept_at.is_some());

@@ -17,7 +17,7 @@ use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::NoticeRow;
 use crate::store::tasks::TaskRow;
-use crate::store::{held, lines, sessions};
+use crate::store::{held, held_sends, lines, sessions};
 use crate::turn::input::{NotificationKind as Kind, UserNotification};
 
 /// Returns a new notice's notification. A muted sender causes none, nor does a channel message that does not mention the person.
@@ -62,9 +62,19 @@ pub(super) fn notification_for_notice(
             let sender_name = agent.map_or(person.clone(), |agent| format!("{person}/{agent}"));
             match &notice.conversation {
                 _ if notice.category == NoticeCategory::Request => {
-                    let hint =
-                        if is_held_question(view, &notice.id)? { super::HOW_TO_ANSWER } else { "" };
-                    (Kind::Request, format!("{sender_name} asks for your approval{hint}"))
+                    let id = notice.id.strip_prefix("r_").and_then(|id| Ulid::parse(id).ok());
+                    let title = match id.map(|id| held_sends::get(view, &id)).transpose()?.flatten()
+                    {
+                        Some(held) => format!(
+                            "A message from {} to {} waits for you (messaging allow)",
+                            held.agent, held.summary.recipient
+                        ),
+                        None if is_held_question(view, id)? => {
+                            format!("{sender_name} asks for your approval{}", super::HOW_TO_ANSWER)
+                        }
+                        None => format!("{sender_name} asks for your approval"),
+                    };
+                    (Kind::Request, title)
                 }
                 Some(Conversation::Room(Room::Channel(channel))) => {
                     if !line
@@ -173,8 +183,8 @@ pub(crate) fn mentions_person(
         || handle.is_some_and(|handle| mentions(text, handle.as_untrusted()))
 }
 
-fn is_held_question(view: &StoreReader<'_>, notice: &str) -> Result<bool, StoreError> {
-    let Some(Ok(id)) = notice.strip_prefix("r_").map(Ulid::parse) else { return Ok(false) };
+fn is_held_question(view: &StoreReader<'_>, id: Option<Ulid>) -> Result<bool, StoreError> {
+    let Some(id) = id else { return Ok(false) };
     let Some(shown) = held::by_id(view, &id)?.and_then(|row| row.shown) else { return Ok(false) };
     Ok(shown.outgoing_to.is_none()
         && !shown.has_attachments

@@ -1,0 +1,245 @@
+//! Shows held messages to the person, and tells their agents when one does not leave as it was written.
+//! Spec: §11 "Held messages"
+//!
+//! `access::holding` decides what is held, and `handlers::held` stores and releases the calls.
+
+use messaging_core::file::StoredFile;
+use messaging_core::ids::{SessionAddress, Ulid};
+use messaging_core::limits::TTL_MS;
+use messaging_ipc::held::HeldOutcome;
+use messaging_ipc::latest::{HeldAsk, HoldReasons, RequestView};
+use messaging_ipc::scalars::List;
+use messaging_ipc::shapes::{Content, Part};
+use messaging_store::StoreError;
+use serde_json::{Value, json};
+
+use crate::clients::views;
+use crate::engine::DaemonEngine;
+use crate::people::consent::views::request_view;
+use crate::people::notices;
+use crate::realm::RealmDevice;
+use crate::store::held_sends::{self, HeldCall, HeldSend};
+use crate::store::inbox::ItemKind;
+use crate::store::news::{self, NewsRowKind};
+use crate::store::sessions;
+use crate::turn::ctx::TurnContext;
+
+/// How long the person has to confirm a message in its window, before they are notified of it.
+const CONFIRMATION_MS: u64 = 30_000;
+
+/// The parameters that say where a call goes, and in which an agent can put no words.
+const ROUTING: [&str; 8] =
+    ["key", "to", "kind", "replyTo", "taskId", "wake", "append", "lastChunk"];
+
+impl HeldCall {
+    /// Returns all that the recipient could read. A parameter that is added later is shown unless it is in [`ROUTING`].
+    pub(crate) fn readable_text(&self) -> String {
+        views::readable_with_chain(&self.as_message(), None)
+    }
+
+    pub(crate) fn preview(&self) -> String {
+        views::preview(&self.as_message())
+    }
+
+    /// Whether the recipient would get anything but text.
+    pub(crate) fn has_attachments(&self) -> bool {
+        self.parts().any(|part| text_of(part).is_none())
+    }
+
+    pub(crate) fn files(&self) -> Vec<Part> {
+        let is_file = |part: &&Part| {
+            matches!(part.content(), Some(Content::Raw(_)))
+                || StoredFile::of_part(part.members()).is_some()
+        };
+        self.parts().filter(is_file).cloned().collect()
+    }
+
+    /// Returns the text that [`Self::replace_text`] would replace.
+    pub(crate) fn editable_text(&self) -> String {
+        let parts = match self {
+            Self::Send(send) => &send.parts[..],
+            Self::TaskUpdate(update) => match (&update.message, &update.artifact) {
+                (Some(message), _) => &message[..],
+                (None, Some(artifact)) => &artifact.parts[..],
+                (None, None) => &[],
+            },
+            Self::Draft { text, .. } => return text.clone(),
+        };
+        parts.iter().filter_map(text_of).collect::<Vec<_>>().join("\n")
+    }
+
+    /// Puts the person's text in place of the agent's, and keeps the files. Returns false if the call has no text.
+    pub(crate) fn replace_text(&mut self, new: &str) -> bool {
+        let parts = match self {
+            Self::Send(send) => &mut send.parts,
+            Self::TaskUpdate(update) => match (&mut update.message, &mut update.artifact) {
+                (Some(message), _) => message,
+                (None, Some(artifact)) => &mut artifact.parts,
+                (None, None) => return false,
+            },
+            Self::Draft { text, .. } => {
+                new.clone_into(text);
+                return true;
+            }
+        };
+        let files = parts.iter().filter(|part| text_of(part).is_none()).cloned();
+        List::new([Part::text(new)].into_iter().chain(files).collect())
+            .map(|edited| *parts = edited)
+            .is_ok()
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &Part> {
+        let lists = match self {
+            Self::Send(send) => [Some(&send.parts), None],
+            Self::TaskUpdate(update) => {
+                [update.message.as_ref(), update.artifact.as_ref().map(|artifact| &artifact.parts)]
+            }
+            Self::Draft { .. } => [None, None],
+        };
+        lists.into_iter().flatten().flat_map(|parts| parts.iter())
+    }
+
+    fn as_message(&self) -> Value {
+        let mut message = match self {
+            Self::Send(send) => json!(send),
+            Self::TaskUpdate(update) => json!(update),
+            Self::Draft { text, .. } => return json!({"parts": [{"text": text}]}),
+        };
+        if let Some(artifact) = message.get_mut("artifact").and_then(Value::as_object_mut) {
+            artifact.remove("parts");
+        }
+        if let Some(members) = message.as_object_mut() {
+            // Under their own names, ids that look generated would be left out. But the agent has chosen these.
+            for (name, label) in [("messageId", "message id"), ("contextId", "context id")] {
+                if let Some(id) = members.remove(name) {
+                    members.insert(label.to_owned(), id);
+                }
+            }
+            members.retain(|name, value| {
+                !ROUTING.contains(&name.as_str()) && name != "message" && *value != json!({})
+            });
+        }
+        message["parts"] = json!(self.parts().collect::<Vec<_>>());
+        message
+    }
+}
+
+fn text_of(part: &Part) -> Option<&str> {
+    match part.content() {
+        Some(Content::Text(text)) => Some(text),
+        _ => None,
+    }
+}
+
+/// Shows a held message among the requests.
+pub(crate) fn as_request(own: &RealmDevice, held: HeldSend) -> RequestView {
+    let HeldSend { id, agent, at, summary, .. } = held;
+    let mut reasons = HoldReasons::default();
+    reasons.cause = Some(summary.cause);
+    reasons.outgoing_to = Some(summary.recipient.into());
+    reasons.headless = summary.is_headless;
+
+    let request = messaging_ipc::shapes::HeldAsk {
+        id,
+        person: own.person.clone(),
+        device: own.machine,
+        label: own.label.clone(),
+        address: SessionAddress::new(&own.person, &agent, &own.label),
+        to: summary.recipient_agent.unwrap_or_else(|| agent.clone()),
+        agent,
+        preview: summary.preview.into(),
+        flags: Vec::new(),
+        reason: None,
+        held_at: at,
+        exp: at.plus(TTL_MS),
+        chain: None,
+    };
+    let kind = if summary.new_task.is_some() { ItemKind::Task } else { ItemKind::Message };
+    request_view(kind, HeldAsk::new(request, reasons))
+}
+
+/// Ends a message's wait, and tells its agent. `edited` is the call that was made instead, if the person changed it.
+pub(crate) fn finish(
+    cx: &mut TurnContext<'_, '_>,
+    mut held: HeldSend,
+    outcome: HeldOutcome,
+    edited: Option<&HeldCall>,
+) -> Result<(), StoreError> {
+    notices::ack_request_notice(cx, &held.id)?;
+    if held.is_draft() {
+        // Its question waits again.
+        if let Some(asked) = sessions::by_name(cx.tx, &held.agent)? {
+            cx.mark_session_changed(asked.id);
+        }
+        return held_sends::delete(cx.tx, &held.id);
+    }
+
+    held.outcome = Some(outcome);
+    held.at = cx.wall();
+    held.summary.preview.clear();
+    held_sends::put(cx.tx, &held, edited)?;
+    if sessions::get(cx.tx, held.session)?.is_some_and(|author| author.closed_at.is_none()) {
+        news::add(cx.tx, held.session, NewsRowKind::Reviewed, held.id)?;
+        cx.mark_session_changed(held.session);
+    }
+    Ok(())
+}
+
+/// Discards the held answers to a request. Returns whether there were any.
+pub(crate) fn discard_answers(
+    cx: &mut TurnContext<'_, '_>,
+    request: &Ulid,
+) -> Result<bool, StoreError> {
+    let answers = held_sends::answers_to(cx.tx, request)?;
+    let has_any = !answers.is_empty();
+    for answer in answers {
+        finish(cx, answer, HeldOutcome::Discarded, None)?;
+    }
+    Ok(has_any)
+}
+
+/// Deletes the draft of a question's answer, if there is one.
+pub(crate) fn discard_drafts(
+    cx: &mut TurnContext<'_, '_>,
+    question: &Ulid,
+) -> Result<(), StoreError> {
+    for draft in held_sends::answers_to(cx.tx, question)?.into_iter().filter(HeldSend::is_draft) {
+        finish(cx, draft, HeldOutcome::Discarded, None)?;
+    }
+    Ok(())
+}
+
+/// Ends the messages that have waited for a week, and deletes what no agent needs to know any more.
+pub(crate) fn expire(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
+    let week_ago = cx.wall().minus(TTL_MS);
+    for held in held_sends::waiting(cx.tx)?.into_iter().filter(|held| held.at <= week_ago) {
+        finish(cx, held, HeldOutcome::Expired, None)?;
+    }
+    for id in held_sends::delete_finished(cx.tx, week_ago)? {
+        notices::ack_request_notice(cx, &id)?;
+    }
+    Ok(())
+}
+
+/// Notifies the person of a held message, once.
+pub(crate) fn notify(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    held: &HeldSend,
+) -> Result<(), StoreError> {
+    let Some(own) = engine.own_device() else { return Ok(()) };
+    notices::record_request_notice(engine, cx, &held.id, &own.person, Some(&held.agent))
+}
+
+/// Notifies the person of the messages that they could have confirmed in a window, but have not.
+pub(crate) fn notify_of_unconfirmed(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    for held in held_sends::waiting(cx.tx)? {
+        if cx.wall().since(held.at) >= CONFIRMATION_MS {
+            notify(engine, cx, &held)?;
+        }
+    }
+    Ok(())
+}

@@ -8,15 +8,12 @@ mod asks;
 mod backlog;
 mod cards;
 mod devices;
-mod exposure;
 mod faults;
-mod follow_ups;
 mod grants;
+mod held;
 mod judge;
 mod replies;
 mod restore;
-mod stopped_calls;
-mod unattended;
 mod window;
 
 use serde_json::{Value, json};

@@ -81,7 +81,6 @@ pub(crate) struct TestDaemonEngine {
     pub(crate) wakes: Vec<(WakeId, WakeHost, Vec<Ulid>)>,
     pub(crate) notified: Vec<crate::UserNotification>,
     pub(crate) stays_awake: Vec<bool>,
-    pub(crate) forgotten_settings: usize,
     /// The shares' runs in progress.
     pub(crate) share_runs: Vec<(messaging_core::ids::Ulid, crate::ShareJob)>,
     /// The questions for which the judge's command was started.
@@ -167,8 +166,8 @@ impl DaemonEngineFixture {
         engines
     }
 
-    /// Builds a team. If `open` is set, its persons accept requests from each other's agents;
-    /// otherwise they have no grants.
+    /// Builds a team. If `open` is set, its persons accept requests from each other's agents, and let their own
+    /// write unseen; otherwise they have no grants.
     fn founded(names: &[(&str, &str)], open: bool) -> Self {
         let (roster, keys) = team(names);
         let mut engines = Self::over(roster.clone());
@@ -488,7 +487,6 @@ impl DaemonEngineFixture {
             DaemonEffect::StayAwake(on) => self.daemons[at].stays_awake.push(on),
             DaemonEffect::Notify(notification) => self.daemons[at].notified.push(notification),
             DaemonEffect::StartShareRun(run, job) => self.daemons[at].share_runs.push((run, *job)),
-            DaemonEffect::ForgetFreshSettings(_) => self.daemons[at].forgotten_settings += 1,
             DaemonEffect::StopShareRun(run) => {
                 self.daemons[at].share_runs.retain(|(id, _)| *id != run)
             }
@@ -625,7 +623,6 @@ impl TestDaemonEngine {
             stays_awake: Vec::new(),
             questions: Vec::new(),
             share_runs: Vec::new(),
-            forgotten_settings: 0,
             copying: None,
             clock: 0,
             calls: 0,

@@ -127,27 +127,68 @@ fn team_database_of_version_8e39a492_opens_intact() {
 }
 
 #[test]
-fn open_questions_under_standing_permissions_of_8e39a492_stay_with_their_agents() {
+fn open_permissions_of_8e39a492_wait_in_review_and_their_questions_return_to_the_person() {
     let old = ReleasedDataFixture::of("8e39a492/permissions");
-    old.check_answers();
     let mut engines = old.start();
     engines.admin(0);
-    for question in old.json("questions.json").as_array().unwrap() {
-        register_window(&mut engines, question);
+    let listed = engines.call(0, CONN, "grant.list", json!({})).unwrap();
+    for (list, level) in [("grants", "request"), ("review", "open")] {
+        let grants = listed[list].as_array().unwrap();
+        assert_eq!(grants.len(), 2, "{listed}");
+        assert!(
+            grants.iter().all(|grant| grant.to_string().contains(&format!(r#""ask":"{level}""#))),
+            "{listed}"
+        );
+    }
+    let notices = engines.call(0, CONN, "notice.list", json!({})).unwrap();
+    assert!(notices.to_string().contains("messaging grant review"));
 
-        let item = json!({"key": question["key"], "id": question["id"]});
-        let read = engines.call(0, CONN, "inbox.get", item).unwrap().to_string();
-        assert!(read.contains(question["text"].as_str().unwrap()), "{read}");
+    for question in old.json("questions.json").as_array().unwrap() {
+        check_request(&mut engines, question, true);
     }
 }
 
 #[test]
-fn held_messages_of_8e39a492_are_sent_once_they_are_allowed() {
-    let mut engines = ReleasedDataFixture::of("8e39a492/held").check_answers();
-    let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap();
-    assert_eq!(waiting["requests"].as_array().unwrap().len(), 2);
+fn the_upgrade_takes_permissions_back_only_once() {
+    let mut engines = ReleasedDataFixture::of("8e39a492/permissions").start();
+    engines.admin(0);
+    let grant = json!({"subject": {"person": "alice"}, "ask": "open"});
+    engines.call(0, CONN, "grant.set", grant).unwrap();
+    engines.restart(0);
+    engines.advance(120_000);
 
-    for request in waiting["requests"].as_array().unwrap() {
+    engines.admin(0);
+    let listed = engines.call(0, CONN, "grant.list", json!({"subject": {"person": "alice"}}));
+    assert_eq!(listed.unwrap()["grants"][0]["ask"], "open");
+}
+
+#[test]
+fn a_window_of_8e39a492_counts_as_an_agent_before_it_registers_again() {
+    let engines = ReleasedDataFixture::of("8e39a492/approvals").start();
+    let count = |condition| {
+        engines.count(
+            0,
+            &format!("SELECT count(*) FROM kv WHERE key GLOB 'session.origin.*' AND {condition}"),
+        )
+    };
+    assert!(count("value ->> 'model' = 'window'") >= 6);
+    assert_eq!(count("value ->> 'process' IS NOT NULL AND value ->> 'model' IS NULL"), 0);
+}
+
+#[test]
+fn held_messages_of_8e39a492_are_sent_once_they_are_allowed() {
+    let old = ReleasedDataFixture::of("8e39a492/held");
+    let mut engines = old.start();
+    let terminal = ClientProcessAncestry { has_terminal: true, ..Default::default() };
+    engines.open_client(0, CONN, SocketTier::Admin, terminal);
+
+    for mut request in old.json("answers.jsonl")["result"]["requests"].as_array().unwrap().clone() {
+        request["hold"]["cause"] = "unseen".into();
+        request.as_object_mut().unwrap().remove("reason");
+        let listed = engines.call(0, CONN, "request.list", json!({})).unwrap();
+        let mut waiting = listed["requests"].as_array().unwrap().iter();
+        contains(waiting.find(|held| held["id"] == request["id"]).unwrap(), &request, "request");
+
         let before = engines.count(0, "SELECT count(*) FROM outbox");
         let answer = json!({"id": request["id"], "answer": "once"});
         engines.call(0, CONN, "request.answer", answer).unwrap();
@@ -182,51 +223,47 @@ fn deletions_and_channel_changes_of_version_37716577_open_intact() {
 }
 
 #[test]
-fn each_approval_of_37716577_still_works_in_its_window_and_in_no_other() {
-    check_approvals("37716577/approvals", &["waiting", "closed"]);
+fn each_open_approval_returns_to_the_person_unless_it_was_given_with_act() {
+    for recording in ["37716577/approvals", "8e39a492/approvals"] {
+        let old = ReleasedDataFixture::of(recording);
+        let mut engines = old.start();
+        engines.admin(0);
+        for (name, request) in old.json("approvals.json").as_object().unwrap() {
+            check_request(&mut engines, request, name != "act");
+        }
+    }
 }
 
-#[test]
-fn each_approval_of_8e39a492_still_works_in_its_window() {
-    // This version gives an approval for a closed window to the next conversation there.
-    check_approvals("8e39a492/approvals", &["waiting"]);
-}
-
-/// Registers the window that a recorded request is for.
-fn register_window(engines: &mut DaemonEngineFixture, request: &Value) {
+/// Checks whether a recorded request waits for the person, and that its window can read it whole after their yes.
+fn check_request(engines: &mut DaemonEngineFixture, request: &Value, must_wait: bool) {
     let name = &request["session"];
     let window = json!({"key": request["key"], "name": name, "agent": "claude-code", "hooks": true, "conversation": name});
     engines.call(0, CONN, "session.register", window).unwrap();
-}
 
-fn check_approvals(recording: &str, still_waiting: &[&str]) {
-    let old = ReleasedDataFixture::of(recording);
-    old.check_answers();
-    let mut engines = old.start();
-    engines.admin(0);
-    for (name, request) in old.json("approvals.json").as_object().unwrap() {
-        let key = &request["key"];
-        register_window(&mut engines, request);
+    let item = json!({"key": request["key"], "id": request["id"]});
+    assert_eq!(engines.call(0, CONN, "inbox.get", item.clone()).is_err(), must_wait, "{request}");
+    let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap().to_string();
+    assert_eq!(waiting.contains(request["id"].as_str().unwrap()), must_wait, "{request}");
 
-        let read = engines.call(0, CONN, "inbox.get", json!({"key": key, "id": request["id"]}));
-        let waiting = engines.call(0, CONN, "request.list", json!({})).unwrap().to_string();
-        let must_wait = still_waiting.contains(&name.as_str());
-        assert_eq!(read.is_ok(), !must_wait, "{name}");
-        assert_eq!(waiting.contains(request["id"].as_str().unwrap()), must_wait, "{name}");
+    if must_wait {
+        let answer = json!({"id": request["id"], "answer": "once"});
+        engines.call(0, CONN, "request.answer", answer).unwrap();
     }
-
-    let attention = engines.call(0, CONN, "agents.attention", json!({})).unwrap();
-    assert_eq!(attention["conversations"][0]["remaining"], 10);
+    let read = engines.call(0, CONN, "inbox.get", item).unwrap().to_string();
+    assert!(read.contains(request["text"].as_str().unwrap()), "{read}");
 }
 
 #[test]
-fn a_request_for_an_exposed_agent_of_37716577_still_needs_a_terminal() {
-    let mut engines = ReleasedDataFixture::of("37716577/exposure").check_answers();
-    let listed = engines.call(0, CONN, "request.list", json!({"stopped": true})).unwrap();
+fn a_request_for_an_exposed_agent_of_37716577_still_waits_without_the_guards_records() {
+    let old = ReleasedDataFixture::of("37716577/exposure");
+    let mut engines = old.start();
+    engines.admin(0);
 
-    let answer = json!({"id": listed["requests"][0]["id"], "answer": "once"});
-    let refused = engines.call(0, CONN, "request.answer", answer).unwrap_err();
-    assert!(refused.starts_with("forbidden"), "{refused}");
+    let listed = engines.call(0, CONN, "request.list", json!({"stopped": true})).unwrap();
+    let recorded = &old.json("answers.jsonl")["result"]["requests"][0];
+    let mut waiting = listed["requests"].as_array().unwrap().iter();
+    assert!(waiting.any(|request| request["id"] == recorded["id"]), "{listed}");
+    assert_eq!(engines.tables_with(0, "exposure"), [""; 0]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Shares and fresh answers: who is answered, the queue, the limits, and what a window can see.
+//! Shares: who is answered, the queue, the limits, and what a window can see.
 //! Spec: §11 "Shares"
 
 use messaging_core::roster::{Member, Op, Role};
@@ -105,10 +105,6 @@ impl ShareFixture {
 
     fn notices(&mut self) -> String {
         self.call("notice.list", json!({})).unwrap()["notices"].to_string()
-    }
-
-    fn allow_fresh(&mut self, id: &str) -> Result<Value, String> {
-        self.call("request.answer", json!({"id": id, "answer": "once", "fresh": SETTINGS}))
     }
 
     fn restart(&mut self) {
@@ -343,7 +339,7 @@ fn only_the_person_shares_and_no_agent_takes_a_shares_place() {
     team.engines.admin(BOB);
     for (method, params) in [
         ("share.set", share_params(json!({}))),
-        ("request.answer", json!({"id": id, "answer": "once", "fresh": SETTINGS})),
+        ("request.draft", json!({"id": id, "text": "8080", "basis": "commits"})),
         ("session.register", json!({"key": "k".repeat(32), "agent": "share"})),
     ] {
         assert_eq!(
@@ -365,78 +361,20 @@ fn only_the_person_shares_and_no_agent_takes_a_shares_place() {
 }
 
 #[test]
-fn fresh_answer_and_its_replies_never_reach_the_window() {
-    let mut team = ShareFixture::new(json!({}));
-    team.engines.leave(&team.window);
-    let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
-    team.allow_fresh(&id).unwrap();
-    team.restart();
-    let window = team.engines.session(BOB, "shop", json!({"folder": "/shop"}));
-    team.finish(Ok("8080"));
-
-    let answer = team.last_reply_to_ada();
-    assert!(answer["from"].to_string().contains("bob/shop@"), "{answer}");
-    team.grant_ada(json!({"ask": "open"}));
-    let reply = team.send(ADA, "And in tests?", json!({"to": WINDOW, "replyTo": answer["id"]}));
-    assert_eq!(team.stage(ADA, &reply), "held");
-
-    team.allow_fresh(&reply).unwrap();
-    assert_eq!(team.engines.daemons[BOB].share_runs[0].1.earlier.len(), 1);
-    assert!(team.engines.texts(&window).is_empty());
-    assert!(team.engines.ask(&window, "item.read", json!({"id": id})).is_err());
-    let log = team
-        .call("agents.read", json!({"agent": "shop", "conversation": "agent:ada/api"}))
-        .unwrap();
-    assert_eq!(log["entries"].as_array().unwrap().len(), 3);
-}
-
-#[test]
-fn request_that_cannot_get_a_fresh_answer_keeps_waiting() {
-    let mut team = ShareFixture::new(json!({}));
-    for more in
-        [json!({"to": WINDOW, "kind": "task"}), json!({"to": WINDOW, "parts": [{"data": {}}]})]
-    {
-        let id = team.send(ADA, "Do it.", more);
-        assert_eq!(team.allow_fresh(&id), Err("invalid_request".to_owned()));
-        team.call("request.get", json!({"id": id})).unwrap();
-    }
-}
-
-#[test]
-fn judge_decides_before_a_share_or_a_fresh_conversation_runs() {
+fn judge_decides_before_a_share_runs() {
     let mut team = ShareFixture::new(json!({}));
     let config = json!({"judge": {"argv": ["/judge"], "mode": "enforce"}});
     team.engines.daemons[BOB].config.judge = DaemonConfig::read(&config).unwrap().0.judge;
     team.restart();
 
-    for (to, verdict) in [(SHARE, "refuse"), (WINDOW, "refuse"), (SHARE, "pass"), (WINDOW, "pass")]
-    {
-        let id = team.send(ADA, verdict, json!({"to": to}));
-        if to == WINDOW {
-            team.allow_fresh(&id).unwrap();
-        }
+    for verdict in ["refuse", "pass"] {
+        team.ask(ADA, verdict);
         let (call, _) = team.engines.daemons[BOB].questions.remove(0);
         let output = Ok(json!({"verdict": verdict, "reason": "because"}).to_string().into());
         team.engines.input(BOB, DaemonInput::Judged { call, output });
         team.engines.advance(1_000);
     }
-    assert_eq!(team.running(), ["pass"; 2]);
-    assert_eq!(team.engines.daemons[BOB].forgotten_settings, 1);
-}
-
-#[test]
-fn request_under_a_standing_permission_can_get_a_fresh_answer() {
-    let mut team = ShareFixture::new(json!({}));
-    team.grant_ada(json!({"ask": "open"}));
-    team.engines.leave(&team.window);
-    let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
-
-    team.allow_fresh(&id).unwrap();
-    team.finish(Ok("8080"));
-    assert_eq!(team.replies(ADA), ["8080"]);
-
-    let window = team.engines.session(BOB, "shop", json!({"folder": "/shop"}));
-    assert!(team.engines.texts(&window).is_empty());
+    assert_eq!(team.running(), ["pass"]);
 }
 
 #[test]
@@ -455,33 +393,6 @@ fn share_stays_live_through_sweeps_and_restarts_but_not_a_restore() {
     team.engines.restore(BOB);
     assert!(team.engines.turned_off(BOB)[0].starts_with("The share shop-ask is off"));
     assert_eq!(team.engines.call(BOB, CONN, "share.list", json!({})).unwrap()["shares"], json!([]));
-}
-
-#[test]
-fn fresh_settings_are_deleted_however_the_question_ends() {
-    let endings: [fn(&mut ShareFixture); 4] = [
-        |team| team.finish(Ok("8080")),
-        |team| team.finish(Err("no credit")),
-        |team| {
-            for _ in 0..3 {
-                team.restart();
-            }
-        },
-        |team| {
-            team.grant_ada(json!({"chat": "blocked"}));
-            team.engines.advance(61_000);
-        },
-    ];
-    for end in endings {
-        let mut team = ShareFixture::new(json!({}));
-        let id = team.send(ADA, "Which port?", json!({"to": WINDOW}));
-        team.allow_fresh(&id).unwrap();
-        assert_eq!(team.engines.daemons[BOB].forgotten_settings, 0);
-
-        end(&mut team);
-        assert_eq!(team.engines.daemons[BOB].forgotten_settings, 1);
-        assert!(team.running().is_empty());
-    }
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn snapshot_is_reported_when_complete_with_its_expiry() {
     assert_eq!(
         held,
         json!({
-            "folder": "/home/run/snapshot", "at": at, "until": until, "storeSchema": 13,
+            "folder": "/home/run/snapshot", "at": at, "until": until, "storeSchema": 14,
             "files": [{"name": "messaging.db", "bytes": 7, "sha256": "ab"}],
         })
     );

@@ -350,9 +350,7 @@ fn request_under_a_standing_permission_notifies_and_wakes_only_once_allowed() {
         assert!(fixture.engines.answer(1, &waiter).is_some());
         assert_eq!(fixture.requests_and_notifications(), (0, 1));
         assert!(fixture.engines.texts(&shop).is_empty());
-
-        let guarded = fixture.billing("news.list", json!({}))["guarded"][0].take();
-        assert_eq!((&guarded["mayWake"], guarded.get("exemption")), (&json!(true), None));
+        assert_eq!(fixture.billing("inbox.list", json!({}))["items"][0]["consent"], "guarded");
     }
 }
 

@@ -194,6 +194,9 @@ fn each_scope_reaches_exactly_its_sessions_in_both_directions() {
     let scopes = ["none", "parent", "tree", "own", "team"];
     for (width, scope) in scopes.into_iter().enumerate() {
         let (mut engines, lead) = team();
+        // Presence has no worker's name while somebody who is not trusted reads it.
+        let trust = json!({"subject": {"person": "bob"}, "ask": "open", "trust": true});
+        engines.call(0, CONN, "grant.set", trust).unwrap();
         let worker = spawn(&mut engines, &lead, "w", Some(scope)).unwrap();
         let others = [
             (0, "alice/cli@laptop", engines.session(0, "cli", json!({"agent": "cli"}))),

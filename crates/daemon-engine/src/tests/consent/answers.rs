@@ -121,11 +121,12 @@ fn each_preview_is_one_fixed_sentence_and_changes_nothing() {
     let id = fixture.writes("x");
 
     for (answer, sentence) in [
-        ("once", "Deliver this request from alice to web once, guarded."),
+        ("once", "Give this request from alice to web, which has all its tools for it."),
         (
             "always",
             "Deliver this request from alice. From now on, an agent of yours that is already \
-             working also reads requests from alice and their agents without asking you.",
+             working also reads requests from alice and their agents without asking you, and has \
+             all its tools for them.",
         ),
         ("decline", "Deny this request from alice; they will be notified."),
         (

@@ -129,15 +129,21 @@ fn a_reply_is_an_answer_only_from_the_machine_that_was_written_to() {
 }
 
 #[test]
-fn a_follow_up_of_a_task_comes_in_unless_its_person_is_blocked_meanwhile() {
+fn after_ask_no_a_task_takes_only_the_answer_to_its_question_and_a_cancel() {
     let mut fixture = ConsentFixture::new();
     fixture.set_grant("alice", json!({"ask": "open"}));
     let (request, task) = fixture.asks("do this");
     fixture.engines.ask(&fixture.bob, "item.read", json!({"id": request})).unwrap();
+    for state in ["TASK_STATE_WORKING", "TASK_STATE_INPUT_REQUIRED"] {
+        let report = json!({"taskId": task, "state": state});
+        fixture.engines.ask(&fixture.bob, "task.update", report).unwrap();
+    }
     fixture.set_grant("alice", json!({"ask": "no"}));
-    let params = json!({"to": "bob/web", "taskId": task, "parts": [{"text": "and this"}]});
-    fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap();
-    fixture.engines.advance(1_000);
+    for text in ["and this", "and more"] {
+        let params = json!({"to": "bob/web", "taskId": task, "parts": [{"text": text}]});
+        fixture.engines.ask(&fixture.alice, "msg.send", params).unwrap();
+        fixture.engines.advance(1_000);
+    }
     assert_eq!(fixture.texts(), ["do this", "and this"]);
     let sent = fixture.engines.ask(&fixture.alice, "task.cancel", json!({"taskId": task})).unwrap();
     assert_eq!(sent["sent"], true);
@@ -154,8 +160,8 @@ fn a_trusted_persons_ask_is_trusted_until_the_trust_ends() {
     assert_eq!(fixture.class(), "trusted");
     fixture.engines.skip(messaging_core::limits::TRUST_DEFAULT_MS);
     fixture.engines.advance(3_000);
-    fixture.writes("two");
-    assert_eq!(fixture.class(), "guarded");
+    let second = fixture.writes("two");
+    assert_eq!(fixture.stage(&second), "held");
 }
 
 #[test]
@@ -175,10 +181,13 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
     });
     fixture.engines.ask(&fixture.alice, "msg.send", passed.clone()).unwrap();
     fixture.engines.advance(1_000);
+    assert!(fixture.texts().is_empty());
+    let waiting = fixture.requests(1).remove(0);
+    fixture.answer(waiting["id"].as_str().unwrap(), "once").unwrap();
     assert_eq!((fixture.texts(), fixture.class()), (vec!["passed on".into()], "guarded".into()));
     fixture.asks("Alice's own");
     assert_eq!(fixture.class(), "trusted");
-    // The delegated task stays guarded even as a reply to a message from Bob's agent.
+    // The delegated task waits even as a reply to a message from Bob's agent.
     fixture.try_set_grant(0, "bob", json!({"ask": "open"})).unwrap();
     let note = fixture.engines.send(&fixture.bob, "alice/api", "note");
     fixture.engines.advance(1_000);
@@ -186,7 +195,7 @@ fn a_trusted_persons_agent_does_not_launder_a_third_persons_task() {
     reply["replyTo"] = json!(note);
     fixture.engines.ask(&fixture.alice, "msg.send", reply).unwrap();
     fixture.engines.advance(1_000);
-    assert_eq!(fixture.class(), "guarded");
+    assert_eq!((fixture.texts().len(), fixture.requests(1).len()), (2, 1));
 }
 
 #[test]

@@ -122,7 +122,7 @@ fn each_preview_is_one_fixed_sentence_of_the_same_call() {
         ),
         (
             json!({"ask": "open", "trust": true}),
-            "For alice: chat open; agent chat open; requests to your agents are delivered; trust until 2027-02-14.",
+            "For alice: chat open; agent chat open; requests to your agents are delivered to an agent that has all its tools; trust until 2027-02-14.",
         ),
         (
             json!({"chat": "blocked"}),

@@ -27,16 +27,14 @@ impl ConsentFixture {
 }
 
 #[test]
-fn a_reply_skips_approval_only_as_one_of_five_messages_to_the_agent_that_wrote() {
+fn a_reply_skips_approval_only_as_the_first_message_to_the_agent_that_wrote() {
     let mut fixture = ConsentFixture::new();
     fixture.engines.announced_session(1, "other");
     let id = fixture.question_from(&fixture.bob.clone());
 
     assert_eq!(fixture.reply("bob/other", &id, json!({})), "held");
     assert_eq!(fixture.reply("bob/web", &id, json!({"kind": "task"})), "held");
-    for _ in 0..5 {
-        assert_eq!(fixture.reply("bob/web", &id, json!({})), "delivered");
-    }
+    assert_eq!(fixture.reply("bob/web", &id, json!({})), "delivered");
     fixture.restart(1);
     assert_eq!(fixture.reply("bob/web", &id, json!({})), "held");
 }

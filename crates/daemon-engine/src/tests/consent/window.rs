@@ -6,13 +6,13 @@ use serde_json::{Value, json};
 use super::ConsentFixture;
 use crate::turn::input::{ClientProcessAncestry, ProcessId, SocketTier};
 
-const SERVER: u64 = 910;
-const HOOK: u64 = 911;
-const COMMAND: u64 = 912;
+pub(super) const SERVER: u64 = 910;
+pub(super) const HOOK: u64 = 911;
+pub(super) const COMMAND: u64 = 912;
 
 impl ConsentFixture {
     /// Makes Bob's agent an idle Claude Code window, with a server, a hook and a command in its shell.
-    fn open_window(&mut self) {
+    pub(super) fn open_window(&mut self) {
         let process = |start| ProcessId { pid: 70, start };
         for conn in [SERVER, HOOK, COMMAND] {
             let shell = (conn == COMMAND).then(|| process(2));
@@ -35,11 +35,20 @@ impl ConsentFixture {
     }
 
     fn set_window_state(&mut self, conn: u64, state: &str) {
-        self.call_from(conn, "session.register", json!({"agent": "claude-code", "state": state}))
-            .unwrap();
+        self.call_from(
+            conn,
+            "session.register",
+            json!({"agent": "claude-code", "model": "window", "state": state}),
+        )
+        .unwrap();
     }
 
-    fn call_from(&mut self, conn: u64, method: &str, mut params: Value) -> Result<Value, String> {
+    pub(super) fn call_from(
+        &mut self,
+        conn: u64,
+        method: &str,
+        mut params: Value,
+    ) -> Result<Value, String> {
         params["key"] = json!(self.bob.key);
         self.engines.call(1, conn, method, params)
     }
@@ -59,13 +68,13 @@ impl ConsentFixture {
     }
 
     /// Returns the form that is due, or null.
-    fn next_form(&mut self) -> Value {
+    pub(super) fn next_form(&mut self) -> Value {
         self.wait_in_window(json!({"forms": true}), 1);
         self.call_from(SERVER, "form.open", json!({})).unwrap()["form"].take()
     }
 
     /// Answers a page as the person would.
-    fn choose(&mut self, page: &Value, choice: &str) -> Result<Value, String> {
+    pub(super) fn choose(&mut self, page: &Value, choice: &str) -> Result<Value, String> {
         let answer = json!({"token": page["token"], "choice": choice});
         self.call_from(HOOK, "form.confirm", answer.clone())?;
         self.call_from(SERVER, "form.answer", answer)
@@ -90,7 +99,7 @@ fn a_flood_of_requests_gets_three_lines_and_three_forms_and_costs_no_wake() {
         assert_eq!(fixture.wait_in_window(json!({"lines": "idle"}), 1), Value::Null);
 
         let lines = fixture.window_lines().to_string();
-        assert_eq!(lines.contains(&format!("messaging allow {}", &last[20..])), round < 3);
+        assert_eq!(lines.contains(&format!(" {}` in a terminal", &last[20..])), round < 3);
         assert!(!lines.contains("SECRET") && !lines.contains("api"), "{lines}");
         let form = fixture.next_form();
         assert_eq!(fixture.choose(&form, "later").is_ok(), round < 3);
@@ -108,12 +117,12 @@ fn a_flood_of_requests_gets_three_lines_and_three_forms_and_costs_no_wake() {
 #[test]
 fn a_form_counts_only_when_the_windows_server_and_hook_report_the_same_answer() {
     for (confirmer, confirmed, answerer, counts) in [
-        (HOOK, "once", SERVER, true),
-        (HOOK, "deny", SERVER, false),
-        (HOOK, "once", HOOK, false),
-        (HOOK, "once", COMMAND, false),
-        (SERVER, "once", SERVER, false),
-        (COMMAND, "once", SERVER, false),
+        (HOOK, "deny", SERVER, true),
+        (HOOK, "draft", SERVER, false),
+        (HOOK, "deny", HOOK, false),
+        (HOOK, "deny", COMMAND, false),
+        (SERVER, "deny", SERVER, false),
+        (COMMAND, "deny", SERVER, false),
     ] {
         let mut fixture = ConsentFixture::in_window();
         let id = fixture.writes("Which port?");
@@ -122,7 +131,7 @@ fn a_form_counts_only_when_the_windows_server_and_hook_report_the_same_answer() 
         }
         let form = fixture.next_form();
         assert_eq!(form["text"], "Which port?");
-        assert_eq!(fixture.choose(&json!({"token": id}), "once").unwrap_err(), "not_found");
+        assert_eq!(fixture.choose(&json!({"token": id}), "deny").unwrap_err(), "not_found");
 
         let _ = fixture.call_from(
             confirmer,
@@ -132,33 +141,33 @@ fn a_form_counts_only_when_the_windows_server_and_hook_report_the_same_answer() 
         let answered = fixture.call_from(
             answerer,
             "form.answer",
-            json!({"token": form["token"], "choice": "once"}),
+            json!({"token": form["token"], "choice": "deny"}),
         );
         assert_eq!((answered.is_ok(), fixture.requests(1).is_empty()), (counts, counts));
     }
 }
 
 #[test]
-fn a_form_is_neither_shown_nor_accepted_once_its_conditions_are_gone() {
-    let changes: [fn(&mut ConsentFixture); 3] = [
-        |fixture| fixture.set_window_state(HOOK, "busy"),
-        |fixture| {
-            let exposure =
-                json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "sender": {"person": "alice"}});
-            fixture.call_from(HOOK, "guard.exposure", json!({"exposure": exposure})).unwrap();
-        },
-        |fixture| _ = fixture.set_grant("alice", json!({"chat": "blocked"})),
-    ];
-    for change in changes {
-        let mut fixture = ConsentFixture::in_window();
-        fixture.writes("Which port?");
-        let form = fixture.next_form();
-        assert!(form.is_object());
+fn a_form_is_neither_shown_nor_accepted_once_its_sender_is_blocked() {
+    let mut fixture = ConsentFixture::in_window();
+    fixture.writes("Which port?");
+    let form = fixture.next_form();
+    assert!(form.is_object());
 
-        change(&mut fixture);
-        assert!(fixture.choose(&form, "follow_ups").is_err() && fixture.texts().is_empty());
-        assert_eq!(fixture.next_form(), Value::Null);
-    }
+    fixture.set_grant("alice", json!({"chat": "blocked"}));
+    assert_eq!(fixture.choose(&form, "draft").unwrap_err(), "not_found");
+    assert_eq!(fixture.next_form(), Value::Null);
+}
+
+#[test]
+fn a_busy_window_gets_no_form() {
+    let mut fixture = ConsentFixture::in_window();
+    fixture.writes("Which port?");
+    fixture.set_window_state(HOOK, "busy");
+    assert_eq!(fixture.next_form(), Value::Null);
+
+    fixture.set_window_state(HOOK, "idle");
+    assert!(fixture.next_form().is_object());
 }
 
 #[test]
@@ -167,14 +176,14 @@ fn later_asks_again_after_ten_minutes_and_an_old_page_cannot_be_answered() {
     let id = fixture.writes("Which port?");
     let first_page = fixture.next_form();
     let second_page = fixture.choose(&first_page, "next").unwrap();
-    assert!(fixture.choose(&first_page, "once").is_err());
+    assert!(fixture.choose(&first_page, "deny").is_err());
     fixture.choose(&second_page, "later").unwrap();
 
     assert_eq!(fixture.wait_in_window(json!({"forms": true}), 590_000), Value::Null);
     assert_eq!(fixture.wait_in_window(json!({"forms": true}), 70_000)["show"], "form");
     let expired = fixture.next_form();
     fixture.engines.advance(1_200_000);
-    assert_eq!(fixture.choose(&expired, "once").unwrap_err(), "not_found");
+    assert_eq!(fixture.choose(&expired, "deny").unwrap_err(), "not_found");
 
     let form = fixture.next_form();
     fixture.choose(&form, "deny").unwrap();
@@ -201,12 +210,11 @@ fn attachments_and_warnings_get_a_line_and_no_form() {
 
 #[test]
 fn settings_turn_off_the_line_and_the_form_separately() {
-    for (lines, forms, guard) in [(false, true, true), (true, false, true), (true, true, false)] {
+    for (lines, forms) in [(false, true), (true, false)] {
         let mut fixture = ConsentFixture::new();
         fixture.engines.configure(1, |config| {
             config.shows_window_lines = lines;
             config.shows_window_forms = forms;
-            config.enforces_guard = guard;
         });
         fixture.restart(1);
         fixture.open_window();
@@ -214,7 +222,7 @@ fn settings_turn_off_the_line_and_the_form_separately() {
 
         assert_eq!(fixture.wait_in_window(json!({"lines": "idle"}), 1).is_object(), lines);
         assert_eq!(fixture.window_lines() != json!([]), lines);
-        assert_eq!(fixture.next_form().is_object(), forms && guard);
+        assert_eq!(fixture.next_form().is_object(), forms);
     }
 }
 
@@ -308,35 +316,4 @@ fn only_a_typed_command_answers_in_the_persons_name_and_only_once() {
     }
     fixture.engines.advance(1_000);
     assert_eq!(fixture.engines.texts(&fixture.alice), ["Yes."]);
-}
-
-#[test]
-fn a_yes_to_a_text_task_covers_as_many_follow_ups_as_one_to_a_question() {
-    for (choice, covered) in [("follow_ups", 10), ("once", 0)] {
-        let mut fixture = ConsentFixture::in_window();
-        fixture
-            .call_from(
-                HOOK,
-                "session.register",
-                json!({"agent": "claude-code", "hooks": true, "state": "idle"}),
-            )
-            .unwrap();
-        let task = json!({"to": "bob/web", "kind": "task", "parts": [{"text": "Why?"}]});
-        let sent =
-            fixture.engines.ask(&fixture.alice, "msg.send", task).unwrap()["results"][0].take();
-        fixture.engines.advance(1_000);
-        let form = fixture.next_form();
-        fixture.choose(&form, choice).unwrap();
-
-        let result = json!({"taskId": sent["taskId"], "state": "TASK_STATE_COMPLETED", "message": [{"text": "Stale prices."}]});
-        fixture.call_from(SERVER, "task.update", result).unwrap();
-        assert!(fixture.window_lines().to_string().contains("answered alice: Stale prices."));
-
-        for number in 0..11 {
-            let follow_up = json!({"to": "bob/web", "replyTo": sent["envelopeId"], "parts": [{"text": format!("And {number}?")}]});
-            fixture.engines.ask(&fixture.alice, "msg.send", follow_up).unwrap();
-            fixture.engines.advance(30_000);
-        }
-        assert_eq!(fixture.requests(1).len(), 11 - covered);
-    }
 }

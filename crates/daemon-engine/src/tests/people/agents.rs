@@ -1,11 +1,9 @@
 //! Tests mail to agents in a key directory.
 //! Spec: §15.9, §15.10 "Presence"
 
-use messaging_ipc::latest::GuardedSender;
 use serde_json::{Value, json};
 
 use super::{ALICE, BOB, CAROL, CONN, DaemonEngineFixture, THREE, get};
-use crate::agents::guard::sender_email;
 use crate::tests::fixture::TestSessionHandle;
 
 /// Gives each person an agent `shop`, and returns Alice's agent `web`.
@@ -83,17 +81,22 @@ fn mail_within_a_device_needs_no_directory() {
 }
 
 #[test]
-fn guarded_sender_is_named_only_by_a_plain_address() {
-    let emails = ["alice@example.org", "bob@example.org", "b\u{43e}b@example.org", "<b>@home.test"];
+fn news_names_a_sender_only_by_a_plain_address() {
+    let emails = ["alice@example.org", "bob@example.org", "b\u{43e}b@example.org"];
     let mut engines = DaemonEngineFixture::of_directory(&emails.map(|email| (email, "desk")));
-    for (at, guest, is_named) in
-        [(1, None, true), (2, None, false), (3, None, false), (0, Some("tau"), false)]
-    {
+    let shop = engines.session(ALICE, "shop", json!({}));
+    for at in [BOB, CAROL] {
         let person = engines.person(at);
         get(&mut engines, ALICE, &person).unwrap();
+        let grant = json!({"subject": {"person": person}, "ask": "open"});
+        engines.wait(ALICE, CONN, "grant.set", grant).unwrap();
 
-        let sender = GuardedSender::new(person, guest.map(|name| name.parse().unwrap()));
-        let email = sender_email(&engines.engine(ALICE).realm, &sender);
-        assert_eq!(email.as_ref().map(|email| email.as_str()), is_named.then_some(emails[at]));
+        let web = engines.announced_session(at, "web");
+        engines.wait(at, web.conn, "msg.send", mail(&engines, &web, ALICE, "shop")).unwrap();
+        engines.advance(3_000);
     }
+
+    let news = engines.ask(&shop, "news.list", json!({})).unwrap();
+    assert_eq!(news["entries"].as_array().unwrap().len(), 2);
+    assert_eq!(news["emails"], json!({engines.person(BOB).as_str(): emails[BOB]}));
 }

@@ -78,10 +78,16 @@ impl ReleasedDataFixture {
         let mut count = 0;
         for table in texts("SELECT name FROM sqlite_schema WHERE type = 'table'") {
             let columns = texts(&format!("SELECT name FROM pragma_table_info('{table}')"));
-            let mut all = format!("SELECT \"{}\" FROM {table}", columns.join("\", \""));
-            // Only the schema's version may change.
-            if table == layout.records {
-                all.push_str(" WHERE key <> 'schema'");
+            let kept: Vec<_> = columns.iter().map(|column| kept_part(&table, column)).collect();
+            let mut all = format!("SELECT {} FROM {table}", kept.join(", "));
+            // The schema's version changes, and the records of the deleted guard go.
+            match table.as_str() {
+                "stopped_calls" | "guarded_senders" => continue,
+                "notices" => all.push_str(" WHERE id NOT GLOB 'a_exposure_*'"),
+                records if records == layout.records => {
+                    all.push_str(" WHERE key <> 'schema' AND key NOT GLOB 'guard.exposure.*'");
+                }
+                _ => {}
             }
             let rows = |view: StoreReader<'_>| -> Vec<Vec<types::Value>> {
                 let read =
@@ -102,6 +108,18 @@ impl ReleasedDataFixture {
         let files: Vec<StoredFile> = serde_json::from_value(self.json("files.json")).unwrap();
         files.into_iter().find(|file| file.name.as_untrusted() == name).unwrap()
     }
+}
+
+/// Returns the SQL for a column without what schema 14 changes on purpose. The engine's tests check those changes.
+fn kept_part(table: &str, column: &str) -> String {
+    match (table, column) {
+        ("kv", "value") => "iif(key GLOB 'session.origin.*', json_remove(value, '$.model'), value)",
+        ("held_sends", "call") => "json_remove(call, '$.send.guarded')",
+        ("held_sends", "summary") => "json_extract(summary, '$.recipient', '$.preview')",
+        ("inbox", "denied") => "NULL",
+        _ => return format!("\"{column}\""),
+    }
+    .to_owned()
 }
 
 /// Decrypts a stored file of one segment.

@@ -107,6 +107,23 @@ pub(crate) fn read_patch(
     Ok(repository.read_start(command, MAX_TEXT_BYTES)?)
 }
 
+/// Returns the first 4 MiB of the uncommitted changes of tracked files. With `paths`, it has only those.
+pub fn uncommitted_patch(repository: &Repository, paths: &[String]) -> Result<String, PlaceError> {
+    let mut command = git_command_without_filters(repository, &["diff-index", "HEAD"])?;
+    command.args(PATCH_FLAGS).arg("--").args(paths);
+    let patch = repository.read_start(command, MAX_TEXT_BYTES)?;
+
+    // The checkout has a file in the clear that a filter such as git-crypt would encrypt.
+    let is_filtered = |file: &str| {
+        FileDiff::parse_all(file).iter().any(|file| clean_filter(repository, &file.path).is_some())
+    };
+    let mut starts: Vec<_> = patch.match_indices("\ndiff --git ").map(|(at, _)| at + 1).collect();
+    starts.insert(0, 0);
+    starts.push(patch.len());
+    let files = starts.windows(2).map(|range| &patch[range[0]..range[1]]);
+    Ok(files.filter(|file| !is_filtered(file)).collect())
+}
+
 /// The files that a commit changed.
 #[derive(Debug, Default)]
 pub(crate) struct CommitDiff {

@@ -43,6 +43,8 @@ pub struct ChangeStory {
     pub change: Option<CodeChange>,
     /// The matching conversations, best first.
     pub conversations: Vec<FoundConversation>,
+    /// The conversation of the window that was asked, whether it matches or not.
+    pub window: Option<FoundConversation>,
     /// The words by which the paragraphs of those conversations are scored.
     pub words: PassageWords,
     /// How many conversations began in the repository.
@@ -89,6 +91,7 @@ impl ChangeStory {
             repository,
             change: Some(change),
             conversations: Vec::new(),
+            window: None,
             words: PassageWords::default(),
             conversation_count: 0,
             unreadable: BTreeSet::new(),
@@ -101,7 +104,7 @@ impl ChangeStory {
     pub fn find(catalog: &TranscriptCatalog, repository: &Repository, query: StoryQuery) -> Self {
         let mut search = ConversationSearch::new(catalog, repository);
         let StoryQuery { change, question, window } = query;
-        match change {
+        let story = match change {
             Some(change) => {
                 let evidence = search.find_evidence(std::slice::from_ref(&change)).pop();
                 Self::of_evidence(&search, change, evidence.unwrap_or_default(), question)
@@ -110,7 +113,21 @@ impl ChangeStory {
                 let chosen = guess(&mut search, &question, window.as_ref());
                 Self::of_conversations(&search, None, chosen, question)
             }
-        }
+        };
+
+        let saved = catalog.conversations.iter().find(|saved| Some(&saved.id) == window.as_ref());
+        let window = saved.and_then(|saved| {
+            let dialogue = read_dialogue(catalog, saved, &[]);
+            Some(FoundConversation {
+                saved: saved.clone(),
+                basis: MatchBasis::Window,
+                has_every_line: false,
+                at: dialogue.time()?,
+                dialogue,
+                is_from_other_project: false,
+            })
+        });
+        Self { window, ..story }
     }
 
     pub(crate) fn of_evidence(
@@ -159,6 +176,7 @@ impl ChangeStory {
             repository: repository.clone(),
             change,
             conversations,
+            window: None,
             words: PassageWords { question, ..words },
             conversation_count: own.len(),
             oldest: own.iter().map(|(_, saved)| saved.started_at()).min(),

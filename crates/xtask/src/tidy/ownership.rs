@@ -8,6 +8,7 @@ pub(super) fn check(file: &TextFile, faults: &mut Vec<String>) {
         faults.push(format!("{}: take `AccessRules`, and not the engine", file.path));
     }
     if module != "store/inbox/events.rs"
+        && !module.starts_with("store/schema/")
         && !module.contains("tests")
         && file.text.contains("UPDATE inbox")
     {

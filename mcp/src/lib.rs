@@ -10,9 +10,11 @@
 
 mod args;
 mod autostart;
+mod confirm;
 mod conversations;
 mod files;
 mod journal;
+mod line_wrap;
 mod link;
 mod notify;
 mod oversized;

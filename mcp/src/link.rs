@@ -11,6 +11,7 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{ChannelName, ClientKind, SessionName, Ulid};
 use messaging_harness::attach::AttachmentPolicy;
+use messaging_harness::confirmation;
 use messaging_harness::provider::window;
 use messaging_harness::session_facts::{self, SessionFact, SessionFacts};
 use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
@@ -18,6 +19,7 @@ use messaging_harness::table::{Harness, WakeMethod};
 use messaging_ipc::current::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
+use messaging_ipc::latest;
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
@@ -385,6 +387,12 @@ impl McpDaemonLink {
         let requests_name = self.options.is_named || self.options.ticket_file.is_none();
         // A new team's daemon does not know the worker, which must not take the name of a window in its folder.
         let worker_name = self.with_session_file(SessionFile::worker_name).flatten();
+        let model = confirmation::model_run(Harness::parse(self.agent().as_str()));
+        let with_model = |register: Register| {
+            let mut register = latest::Register::from(register);
+            register.model = Some(model);
+            register
+        };
         let register = Register {
             name: requests_name.then(|| worker_name.unwrap_or_else(|| self.options.name.clone())),
             tier: Some(tier),
@@ -400,14 +408,14 @@ impl McpDaemonLink {
             folder.as_deref().or(self.options.cwd.as_deref()),
             &self.options.channels,
         );
-        let first_attempt = client.call::<SessionRegister>(&register.clone().into()).await;
-        let registered = match (first_attempt, register.for_older_daemon()) {
-            // The programs were upgraded, and the daemon was not restarted yet.
-            (Err(error), Some(older)) if error.code() == Code::InvalidRequest => {
-                client.call::<SessionRegister>(&older.into()).await?
-            }
-            (first_attempt, _) => first_attempt?,
-        };
+        if client.hello().is_older() {
+            // It may not hold what this agent writes to a colleague.
+            return Err(ClientError::Unfit {
+                code: Code::DaemonUnavailable,
+                message: "the daemon is older than this server, and needs `messaging daemon restart`",
+            });
+        }
+        let registered = client.call::<SessionRegister>(&with_model(register)).await?;
         self.with_session_file(|file| window::record_at_start(file, &registered.name));
         self.facts().inspect(|facts| facts.set_name(&registered.name));
         if self.has_forms.load(Ordering::SeqCst) {
@@ -420,7 +428,7 @@ impl McpDaemonLink {
             session_file.registration(SessionState::Idle)
         }) {
             // If this fails, the conversation's next hook or call registers it.
-            let _ = client.call::<SessionRegister>(&register.into()).await;
+            let _ = client.call::<SessionRegister>(&with_model(register)).await;
         }
         client.call::<EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         if let Some(Some(session_file)) = self.session_file.get() {

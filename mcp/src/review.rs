@@ -4,10 +4,11 @@
 //! A hook calls it, and Claude Code repeats the call with the answer to each page. The daemon decides
 //! whether this process may have a form, and whether an answer counts.
 
+mod draft;
 mod pages;
 
 use messaging_client::ClientError;
-use messaging_core::peer_text::terminal_safe;
+use messaging_core::peer_text::{PeerText, one_line, terminal_safe};
 use messaging_harness::form::{self, FIELD};
 use messaging_harness::session_facts::SessionFact;
 use messaging_harness::unsent_answer::UnsentAnswer;
@@ -24,12 +25,10 @@ use tokio::sync::Mutex;
 use crate::link::McpDaemonLink;
 
 /// The lowest terminal that shows a page and the choices.
-#[cfg(unix)]
-const MIN_ROWS: u16 = 24;
+const MIN_ROWS: usize = 24;
 
-/// Claude Code shows one row of a description, which has 62 columns in a window of 80.
-const ALLOW_RISK: &str = "Best-effort guard: the sender may see all this agent can read";
 const KEPT: &str = "`messaging answer` offers your text again.";
+const DRAFT_WAITS: &str = "The draft is not sent. Run `messaging allow` in a terminal to read it.";
 
 /// The form that this server's window shows, if any.
 #[derive(Default)]
@@ -41,8 +40,16 @@ struct PagedForm {
     pages: Vec<String>,
     /// The narrowest terminal that shows the pages whole.
     columns: usize,
-    /// Whether the last page is shown again, with a text field.
-    is_writing: bool,
+    step: FormStep,
+}
+
+/// What a form's pages show.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FormStep {
+    Request,
+    /// The request's last page again, with a text field.
+    Writing,
+    Draft,
 }
 
 impl RequestReview {
@@ -108,21 +115,11 @@ impl PagedForm {
         let client = link.client().await.ok()?;
         let mut window = AgentWindow::new(link.key());
         window.keeps_form_open = keeps_open;
-        let opened = match client.call::<FormOpen>(&window).await {
-            // The daemon of 0.6.0 does not know that parameter.
-            Err(_) if keeps_open => client.call::<FormOpen>(&AgentWindow::new(link.key())).await,
-            opened => opened,
-        };
-        let request = opened.ok()?.form?;
+        let request = client.call::<FormOpen>(&window).await.ok()?.form?;
 
-        let heading = format!(
-            "{} asks {}",
-            request.sender,
-            if request.for_person { "you" } else { "this agent" }
-        );
-        let pages = pages::split(&heading, &request.text, terminal_columns()).unwrap_or_default();
-        let form =
-            Self { request, columns: pages::columns_needed(&pages), pages, is_writing: false };
+        let pages = request_pages(&request, terminal_columns());
+        let columns = pages::columns_needed(&pages);
+        let form = Self { request, columns, pages, step: FormStep::Request };
         if form.pages.is_empty() {
             let _ = form.send_answer(link, FormChoice::Unfit, None).await;
             return None;
@@ -137,7 +134,7 @@ impl PagedForm {
         result: &Value,
     ) -> Result<Option<Self>, String> {
         let answer = form::PageAnswer::decode(result)
-            .filter(|answer| answer.text.is_some() == self.is_writing);
+            .filter(|answer| answer.text.is_some() == (self.step == FormStep::Writing));
         if let Some(form::PageAnswer { choice, text: Some(text), .. }) = answer {
             return match self.send_answer(link, choice, Some(text.clone())).await {
                 Ok(_) => Ok(None),
@@ -146,15 +143,21 @@ impl PagedForm {
         }
 
         let choice = answer.map(|answer| answer.choice);
-        let choice =
-            choice.filter(|choice| self.choices().iter().any(|(offered, _)| offered == choice));
+        let offered = list_choices(&self.request, self.step, self.pages.len() > 1);
+        let choice = choice.filter(|choice| offered.iter().any(|(offered, _)| offered == choice));
         let choice = choice.unwrap_or(FormChoice::Later);
 
         if choice == FormChoice::Later {
             let _ = self.send_answer(link, choice, None).await;
-            return Ok(None);
+            return if self.step == FormStep::Draft {
+                Err(DRAFT_WAITS.to_owned())
+            } else {
+                Ok(None)
+            };
         }
-        if choice != FormChoice::Deny && terminal_columns() < self.columns {
+        if !matches!(choice, FormChoice::Deny | FormChoice::Discard)
+            && terminal_columns() < self.columns
+        {
             let _ = self.send_answer(link, FormChoice::Later, None).await;
             return Err(ignored("the window cut off the text"));
         }
@@ -165,15 +168,40 @@ impl PagedForm {
             .map_err(|error| ignored(&error.message()))?;
         let Some(token) = answered.token else { return Ok(None) };
         self.request.token = token;
-        self.is_writing = choice == FormChoice::Write;
-        if !self.is_writing {
-            self.pages.remove(0);
+        match choice {
+            FormChoice::Draft => return self.show_draft(link).await.map(Some),
+            FormChoice::Write => self.step = FormStep::Writing,
+            _ => drop(self.pages.remove(0)),
         }
         Ok(Some(self))
     }
 
+    /// Runs the draft that the person has chosen, has the daemon hold it, and turns to its first page.
+    async fn show_draft(mut self, link: &McpDaemonLink) -> Result<Self, String> {
+        let text = match draft::run(link, &self.request).await {
+            Ok(text) => text,
+            Err(cause) => {
+                let _ = self.send_answer(link, FormChoice::Unfit, None).await;
+                let cause = one_line(&cause, 400);
+                return Err(format!(
+                    "No draft. Run `messaging answer` in a terminal. The cause: {cause}"
+                ));
+            }
+        };
+        let held = self.send_answer(link, FormChoice::Draft, Some(text.clone())).await;
+        let held = held.map_err(|error| self.keep_unsent(link, &text, &error))?;
+        self.request.token = held.token.ok_or(DRAFT_WAITS)?;
+
+        let heading = format!("Draft for {}", self.request.sender);
+        let Some(pages) = pages::split(&heading, &PeerText::new(&*text), terminal_columns()) else {
+            let _ = self.send_answer(link, FormChoice::Later, None).await;
+            return Err(DRAFT_WAITS.to_owned());
+        };
+        Ok(Self { columns: pages::columns_needed(&pages), pages, step: FormStep::Draft, ..self })
+    }
+
     fn unsent(&self, link: &McpDaemonLink) -> Option<UnsentAnswer> {
-        UnsentAnswer::of(link.place(), self.request.request?)
+        UnsentAnswer::of(link.place(), self.request.request)
     }
 
     /// Saves a text that was not sent, and returns a message that says where it is.
@@ -199,47 +227,24 @@ impl PagedForm {
         link.client().await?.call::<FormAnswer>(&answer).await
     }
 
-    /// Lists the open page's choices. Each title starts with a bracket, or typing "add a test" would select "Allow".
-    /// Claude Code cuts off a title that is much longer than these.
-    fn choices(&self) -> Vec<(FormChoice, &'static str)> {
-        let later = if self.request.for_person {
-            "(Later)"
-        } else {
-            "(Later: `answer` and `allow --fresh` are safer)"
-        };
-        let mut choices = vec![(FormChoice::Later, later)];
-        if self.pages.len() > 1 {
-            choices.push((FormChoice::Next, "(Next page)"));
-        } else {
-            if self.request.answerable {
-                choices.push((FormChoice::Write, "(Write an answer)"));
-            }
-            if self.request.offers_follow_ups {
-                choices
-                    .push((FormChoice::FollowUps, "(Allow with follow-ups: 10 in the next hour)"));
-            }
-            if !self.request.for_person {
-                choices.push((FormChoice::Once, "(Allow once: only this question)"));
-            }
-        }
-        choices.push((FormChoice::Deny, "(Deny)"));
-        choices
-    }
-
     fn render(&self) -> InputRequiredResult {
         let token = self.request.token;
         let to_option =
             |(choice, title)| json!({"const": form::encode_answer(token, choice), "title": title});
-        let description = match (self.is_writing, self.request.for_person) {
-            (true, _) => "Only this text is sent. Your agent does not see it.",
-            (_, true) => "`messaging answer` in a terminal also finds your conversation.",
-            _ => ALLOW_RISK,
+        // Claude Code shows one row of a description, which has 62 columns in a window of 80.
+        let description = match self.step {
+            FormStep::Writing => "Only this text is sent. Your agent does not see it.",
+            FormStep::Draft => "To edit it, choose Later and run `messaging allow`.",
+            FormStep::Request if self.request.is_reply => "Your agent sees it only if you show it.",
+            FormStep::Request => "Your agent does not get it. You read a draft before it leaves.",
         };
 
+        let is_writing = self.step == FormStep::Writing;
         let mut field = json!({"type": "string", "title": "Answer", "description": description});
-        let name = if self.is_writing { &form::text_field(token) } else { FIELD };
-        if !self.is_writing {
-            field["oneOf"] = self.choices().into_iter().map(to_option).collect();
+        let name = if is_writing { &form::text_field(token) } else { FIELD };
+        if !is_writing {
+            let choices = list_choices(&self.request, self.step, self.pages.len() > 1);
+            field["oneOf"] = choices.into_iter().map(to_option).collect();
         }
 
         let requests = json!({FIELD: {"method": "elicitation/create", "params": {
@@ -251,16 +256,55 @@ impl PagedForm {
     }
 }
 
+/// Returns a request's pages, or none if it does not fit. A follow-up comes after the exchange that it continues.
+fn request_pages(request: &RequestForm, columns: usize) -> Vec<String> {
+    let RequestForm { sender, text, earlier, .. } = request;
+    let heading = match (request.is_reply, request.for_person) {
+        (true, _) => format!("{sender} replies to this agent"),
+        (_, true) => format!("{sender} asks you"),
+        _ => format!("{sender} asks this agent"),
+    };
+    let asked = format!("{sender} asked earlier");
+    let earlier = earlier.last().into_iter().flat_map(|earlier| {
+        [(asked.as_str(), &earlier.question), ("The answer was", &earlier.answer)]
+    });
+    let pages = earlier.chain([(heading.as_str(), text)]);
+    let pages = pages.map(|(heading, text)| pages::split(heading, text, columns));
+    let pages = pages.collect::<Option<Vec<_>>>().unwrap_or_default().concat();
+    if pages.len() <= pages::MAX_PAGES { pages } else { Vec::new() }
+}
+
+/// Lists a page's choices. Each title starts with a bracket, or typing "send a test" would select "Send".
+/// Claude Code cuts off a title that is much longer than these.
+fn list_choices(
+    request: &RequestForm,
+    step: FormStep,
+    has_next_page: bool,
+) -> Vec<(FormChoice, &'static str)> {
+    let is_draft = step == FormStep::Draft;
+    let is_answerable = request.answerable && !has_next_page && !is_draft;
+    let choices = [
+        (true, FormChoice::Later, "(Later)"),
+        (has_next_page, FormChoice::Next, "(Next page)"),
+        (
+            request.is_reply && !has_next_page && !is_draft,
+            FormChoice::Show,
+            "(Show it to this agent)",
+        ),
+        (is_answerable, FormChoice::Draft, "(Have a copy of this agent draft the answer)"),
+        (is_answerable, FormChoice::Write, "(Write an answer)"),
+        (is_draft && !has_next_page, FormChoice::Send, "(Send the draft)"),
+        (is_draft, FormChoice::Discard, "(Discard the draft)"),
+        (!is_draft, FormChoice::Deny, "(Deny)"),
+    ];
+    let offered = choices.into_iter().filter(|(is_offered, ..)| *is_offered);
+    offered.map(|(_, choice, title)| (choice, title)).collect()
+}
+
 /// Returns the width of the window's terminal, which is this process's too. It is 0 without one, or if a page would be folded away.
 fn terminal_columns() -> usize {
-    #[cfg(unix)]
-    if let Ok(terminal) = std::fs::File::open("/dev/tty")
-        && let Ok(size) = rustix::termios::tcgetwinsize(terminal)
-        && size.ws_row >= MIN_ROWS
-    {
-        return size.ws_col.into();
-    }
-    0
+    let (columns, rows) = crate::line_wrap::terminal_size();
+    if rows >= MIN_ROWS { columns } else { 0 }
 }
 
 fn ignored(cause: &str) -> String {
@@ -278,4 +322,49 @@ pub(crate) fn shows_forms(meta: &RequestMetaObject) -> bool {
 
 pub(crate) fn fits_form() -> bool {
     terminal_columns() >= pages::MIN_COLUMNS
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn request(more: Value) -> RequestForm {
+        let id = "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D";
+        let mut form = json!({
+            "token": id, "request": id, "sender": "ada", "owner": "bob", "text": "And production?",
+            "earlier": [], "answerable": true, "forPerson": false, "isReply": false,
+        });
+        for (name, value) in more.as_object().unwrap() {
+            form[name] = value.clone();
+        }
+        serde_json::from_value(form).unwrap()
+    }
+
+    #[test]
+    fn only_the_last_page_offers_a_yes() {
+        use FormChoice::{Deny, Discard, Draft, Later, Next, Send, Show, Write};
+
+        let reply = json!({"isReply": true});
+        for (more, step, has_next_page, expected) in [
+            (json!({}), FormStep::Request, false, &[Later, Draft, Write, Deny][..]),
+            (reply.clone(), FormStep::Request, false, &[Later, Show, Draft, Write, Deny]),
+            (reply.clone(), FormStep::Request, true, &[Later, Next, Deny]),
+            (reply.clone(), FormStep::Draft, true, &[Later, Next, Discard]),
+            (reply, FormStep::Draft, false, &[Later, Send, Discard]),
+        ] {
+            let choices = list_choices(&request(more), step, has_next_page);
+            assert_eq!(choices.iter().map(|(choice, _)| *choice).collect::<Vec<_>>(), expected);
+        }
+    }
+
+    #[test]
+    fn follow_up_comes_after_the_last_answer_or_needs_a_terminal() {
+        let follow_up = |answer: &str| {
+            request(json!({"earlier": [{"question": "Which port?", "answer": answer}]}))
+        };
+        let pages = request_pages(&follow_up("9443"), 80);
+        let texts: Vec<_> = pages.iter().filter_map(|page| page.lines().nth(1)).collect();
+        assert_eq!(texts, ["> Which port?", "> 9443", "> And production?"]);
+        assert!(request_pages(&follow_up(&"line\n".repeat(12)), 80).is_empty());
+    }
 }

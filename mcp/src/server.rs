@@ -8,7 +8,8 @@ use messaging_core::ids::PersonId;
 use messaging_core::json;
 use messaging_harness::session_file::{SessionFile, worker};
 use messaging_harness::table::Harness;
-use messaging_harness::{approval, form, why_tool};
+use messaging_harness::{approval, confirmation, form, why_tool};
+use messaging_ipc::held::CONFIRM_TOOL;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
 use messaging_worker::WorkerHarness;
@@ -23,10 +24,13 @@ use rmcp::service::{RequestContext, RoleServer};
 use serde_json::{Map, Value, json as object};
 
 use crate::args::McpServerArgs;
-use crate::conversations::McpConversationSessions;
+use crate::confirm::dialog::ConfirmationDialogs;
+use crate::confirm::form::{ConfirmationForms, NextStep};
+use crate::confirm::{self, HeldMessage, SendCall};
+use crate::conversations::{McpConversationSessions, SessionTools};
 use crate::parent::McpHostProcess;
 use crate::push::{CHANNEL, declares_channels, host_supports_push};
-use crate::review::RequestReview;
+use crate::review::{self, RequestReview};
 use crate::why;
 
 /// The extra instruction for the model about pushed messages.
@@ -59,6 +63,8 @@ pub(crate) struct McpServer {
     list: Arc<Vec<Tool>>,
     met: McpHostProcess,
     review: Arc<RequestReview>,
+    dialogs: Arc<ConfirmationDialogs>,
+    forms: Arc<ConfirmationForms>,
 }
 
 impl McpServer {
@@ -97,6 +103,8 @@ impl McpServer {
             list: tool_list,
             met,
             review: Arc::default(),
+            dialogs: Arc::default(),
+            forms: Arc::default(),
         }
     }
 
@@ -117,15 +125,61 @@ impl McpServer {
             .unwrap_or_else(|| std::env::var_os(worker::VARIABLE).is_some())
     }
 
-    fn offers_why(&self) -> bool {
+    fn harness(&self) -> Option<Harness> {
         Harness::parse(self.conversations.first.link().agent().as_str())
-            .is_some_and(why_tool::is_offered_by)
+    }
+
+    fn offers_why(&self) -> bool {
+        self.harness().is_some_and(why_tool::is_offered_by)
+    }
+
+    /// Whether the host asks its person before each call of `messaging_confirm`.
+    fn has_dialog(&self, context: &RequestContext<RoleServer>) -> bool {
+        let Some((harness, client)) = self.harness().zip(context.client_info()) else {
+            return false;
+        };
+        !self.is_worker() && confirmation::has_dialog(harness, &client.name, &client.version)
+    }
+
+    /// Runs a call that no separate session makes, and has the person confirm its message if that is held.
+    async fn call_confirming(
+        &self,
+        tools: &SessionTools,
+        request: CallToolRequestParams,
+        call: SendCall,
+        context: &RequestContext<RoleServer>,
+    ) -> NextStep {
+        if let Some((token, mut answers)) = request.request_state.zip(request.input_responses) {
+            let answer = answers.remove(confirm::form::FIELD).unwrap_or_default();
+            if let Some(step) = self.forms.respond(tools, &token, &answer).await {
+                return step;
+            }
+        }
+        if request.name == CONFIRM_TOOL && self.has_dialog(context) {
+            return NextStep::Finish(self.dialogs.respond(tools, call, &context.meta).await);
+        }
+
+        let mut result = tools.call(&request.name, call.arguments.clone(), &call.id).await;
+        if request.name == confirm::SEND_TOOL
+            && let Some(result) = &mut result
+            && let Some(held) = HeldMessage::of(tools, call, result).await
+        {
+            if self.has_dialog(context) {
+                self.dialogs.offer(held, result);
+            } else if self.harness() == Some(Harness::Codex)
+                && review::shows_forms(&context.meta)
+                && let Some(page) = self.forms.open(held)
+            {
+                return NextStep::Ask(page);
+            }
+        }
+        NextStep::Finish(result)
     }
 
     /// Records that a request arrived. Under MCP 2026-07-28 each request carries the host's
     /// capabilities.
     fn record_request(&self, context: &RequestContext<RoleServer>) {
-        self.conversations.first.link().set_has_forms(crate::review::shows_forms(&context.meta));
+        self.conversations.first.link().set_has_forms(review::shows_forms(&context.meta));
         if let Some(client) = context.meta.client_info() {
             self.conversations.first.link().identify_harness(&client.name);
         }
@@ -179,12 +233,15 @@ impl ServerHandler for McpServer {
         if self.offers_why() && !self.is_worker() {
             tools.push(why::definition());
         }
+        if self.has_dialog(&context) {
+            tools.push(confirm::dialog::definition());
+        }
         Ok(ListToolsResult::with_all_items(tools))
     }
 
     async fn call_tool(
         &self,
-        request: CallToolRequestParams,
+        mut request: CallToolRequestParams,
         context: RequestContext<RoleServer>,
     ) -> Result<CallToolResponse, ErrorData> {
         self.record_request(&context);
@@ -195,7 +252,7 @@ impl ServerHandler for McpServer {
                 .await);
         }
 
-        let mut arguments = request.arguments.unwrap_or_default();
+        let mut arguments = request.arguments.take().unwrap_or_default();
         // Gemini CLI adds this argument to every tool's schema, and passes it on.
         arguments.remove("wait_for_previous");
         let arguments = Value::Object(arguments);
@@ -251,7 +308,13 @@ impl ServerHandler for McpServer {
                 None => None,
             };
         let answer = match &sender {
-            None => tools.call(&request.name, arguments, &call_id).await,
+            None => {
+                let call = SendCall { arguments, id: call_id };
+                match self.call_confirming(&tools, request, call, &context).await {
+                    NextStep::Ask(page) => return Ok(page.into()),
+                    NextStep::Finish(result) => result,
+                }
+            }
             Some(sender) => tools.call_guarded(sender, &request.name, arguments, &call_id).await,
         };
         let mut answer = answer.ok_or_else(|| ErrorData::invalid_params("unknown tool", None))?;

@@ -148,18 +148,34 @@ pub fn may_run_below_harness() -> bool {
         })
 }
 
-/// Whether a process is the direct child of a program in a terminal, which no agent has started.
+/// Whether a process is the direct child of a program in a terminal, which no agent has started. For Codex, the server
+/// that its terminal windows share stands for them.
 ///
-/// Claude Code keeps its MCP servers in its own process session, and gives each shell command a new
-/// one. Windows has no such sessions, so nothing counts there.
+/// Both harnesses keep their MCP servers in their own process session, and give each shell command a new one. Windows
+/// has no such sessions, so nothing counts there.
 #[must_use]
 pub fn is_started_by_window(family: &ProcessAncestry) -> bool {
-    let Some(((parent, _), earlier)) = family.ancestors.split_first() else { return false };
+    let Some(((parent, program), earlier)) = family.ancestors.split_first() else { return false };
     cfg!(unix)
         && family.agents_host() == Some(*parent)
         && parent.session_id().is_some_and(|session| family.me.session_id() == Some(session))
-        && parent.reads_terminal()
+        && (parent.reads_terminal() || serves_codex_windows(*parent, program, family.me))
         && !looks_like_agent(&ProcessAncestry { me: *parent, ancestors: earlier.to_vec() })
+}
+
+/// Whether `server` is Codex's shared server, and the person has started each Codex window in its `child`'s folder. An
+/// editor's or a script's own server talks on its standard input, and has no `--listen`.
+fn serves_codex_windows(server: ProcessIdentity, program: &str, child: ProcessIdentity) -> bool {
+    let command = Harness::Codex.row().command;
+    let is_shared = program == command
+        && server.arguments().windows(2).any(|pair| pair == ["--listen", "unix://"]);
+    let Some(folder) = is_shared.then(|| child.folder()).flatten() else { return false };
+
+    let windows = ancestry::window_processes(command, &folder);
+    let is_persons = |window: &ProcessIdentity| {
+        ProcessAncestry::of(window.pid).is_some_and(|family| !looks_like_agent(&family))
+    };
+    !windows.is_empty() && windows.iter().all(is_persons)
 }
 
 /// Lists the environment variables that mark a process as an agent's command. A service that an

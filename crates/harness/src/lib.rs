@@ -23,6 +23,7 @@ pub mod approval;
 pub mod attach;
 pub mod caller;
 pub mod collision;
+pub mod confirmation;
 pub mod folder;
 pub mod form;
 pub mod hook;

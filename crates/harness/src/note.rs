@@ -12,7 +12,7 @@ mod window;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::random::Random;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::results::news::{NewsEntry, SenderEmails};
 use messaging_ipc::shapes::{InboxItem, TaskListItem};
 
 pub use introduction::introduction;
@@ -104,7 +104,14 @@ pub fn of_news(
     budget: HookNoteLimits,
     rng: &mut (impl Random + ?Sized),
 ) -> Option<HookNote> {
-    let style = HookNoteStyle { pointers, budget, alone: budget.bytes, explains: true, key: None };
+    let style = HookNoteStyle {
+        pointers,
+        budget,
+        alone: budget.bytes,
+        explains: true,
+        key: None,
+        emails: &SenderEmails::new(),
+    };
     with_bodies(entries, &FullMessagesById::new(), waits, style, rng)
 }
 
@@ -123,6 +130,17 @@ pub(crate) struct HookNoteStyle<'a> {
     /// The per-conversation key that marks the person's own words. A message body can imitate an
     /// escaped tag, but cannot know this key.
     pub(crate) key: Option<&'a str>,
+    pub(crate) emails: &'a SenderEmails,
+}
+
+/// Replaces the first person's id in a line of ours with their verified address.
+fn name_sender(line: &str, emails: &SenderEmails) -> String {
+    let positions =
+        emails.iter().filter_map(|(id, email)| Some((line.find(id.as_str())?, id, email)));
+    match positions.min_by_key(|(position, ..)| *position) {
+        Some((_, id, email)) => line.replacen(id.as_str(), email.as_str(), 1),
+        None => line.to_owned(),
+    }
 }
 
 /// Returns the text that explains whose words are instructions, requests or data.
@@ -150,7 +168,7 @@ pub(crate) fn with_bodies(
     style: HookNoteStyle<'_>,
     rng: &mut (impl Random + ?Sized),
 ) -> Option<HookNote> {
-    let HookNoteStyle { pointers, budget, alone, explains, key } = style;
+    let HookNoteStyle { pointers, budget, alone, explains, key, emails } = style;
     let mut note = HookNote { text: HEAD.to_owned(), ..HookNote::default() };
     if explains {
         note.text.push_str(&trust_explanation(key));
@@ -176,6 +194,7 @@ pub(crate) fn with_bodies(
         }
 
         let HookNoteRow { class, pointer, full, is_whole } = row;
+        let pointer = name_sender(&pointer, emails);
         let fits = |line: &String| note.text.len() + 1 + line.len() <= byte_budget;
         let is_hidden = pointers && class == Some(ConsentClass::Guarded);
         let full_text = if is_hidden { None } else { full.filter(fits) };
@@ -185,7 +204,7 @@ pub(crate) fn with_bodies(
         note.text.push('\n');
         note.text.push_str(&line);
         note.ids.push(entry.id());
-        note.lines.push(window::summary_line(entry));
+        note.lines.push(name_sender(&window::summary_line(entry), emails));
         match entry {
             NewsEntry::Item { item, .. } => {
                 note.items.push(item.id);
@@ -197,7 +216,8 @@ pub(crate) fn with_bodies(
                 }
             }
             NewsEntry::Task { .. } => note.tasks += 1,
-            NewsEntry::Undelivered { .. } | NewsEntry::Line { .. } => {}
+            NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } | NewsEntry::Line { .. } => {
+            }
         }
     }
 

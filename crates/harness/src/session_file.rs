@@ -300,7 +300,8 @@ impl SessionFile {
     }
 
     /// Returns the session file as a hook would find it.
-    pub(crate) fn to_loaded(&self) -> LoadedSessionFile {
+    #[must_use]
+    pub fn to_loaded(&self) -> LoadedSessionFile {
         LoadedSessionFile { record: self.record.clone(), shown: self.path.with_extension("shown") }
     }
 

@@ -62,7 +62,7 @@ impl HarnessVersion {
 
     /// Finds the version in a text that is most `like` another, because a wrapper may print its own.
     /// A build from source calls itself 0.0.0, which says nothing.
-    fn find(text: &str, like: Self) -> Option<Self> {
+    pub(crate) fn find(text: &str, like: Self) -> Option<Self> {
         let parse = |word: &str| {
             let mut numbers = word.split('.').map(|number| number.parse().ok());
             Some(Self(numbers.next()??, numbers.next()??, numbers.next()??))

@@ -81,6 +81,12 @@ impl ProcessIdentity {
         SystemProcessTable.environment(self.pid).iter().filter_map(parse_variable).collect()
     }
 
+    /// Returns its working folder.
+    #[must_use]
+    pub fn folder(&self) -> Option<PathBuf> {
+        SystemProcessTable.folder(self.pid)
+    }
+
     /// Whether its standard input is a terminal.
     #[must_use]
     pub fn reads_terminal(&self) -> bool {

@@ -310,7 +310,7 @@ impl ScpOutgoingMessage<'_> {
         };
         let result = self
             .broker
-            .call::<ipc::MsgSend>(&send_params.clone().into())
+            .call::<ipc::MsgSend>(&send_params)
             .await?
             .results
             .pop()

@@ -12,11 +12,12 @@ use messaging_ipc::event::Event;
 use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
 use messaging_ipc::params::session::{CONTACT_REQUEST_CONTEXT, RegisterGuest};
 use messaging_ipc::params::{KeyOnly, Nothing, msg};
-use messaging_ipc::scalars::{Count, List, Printable, SessionKey, Target};
-use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Part};
+use messaging_ipc::scalars::{Count, List, Metadata, Printable, SessionKey, Target};
+use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Part, REPLY_EXTENSION};
 use messaging_runtime::clock::wall;
 use messaging_runtime::log::LogSeverity;
 use messaging_tau::Address;
+use serde_json::{Map, json};
 use tokio::time::sleep;
 
 use crate::TauHubError;
@@ -217,10 +218,13 @@ impl TauDaemonBridge<'_> {
             mail.session.as_ref().map_or(MAILBOX, SessionName::as_str),
             me.label
         );
+        let is_exposed = mail.session.is_some()
+            && matches!(&mail.about, TauMailContent::Message(message) if message.own_sub.is_some());
         let send_params = msg::Send {
             context_id: Some(expect_valid(Printable::parse(&context))?),
             reply_to: mail.reply_to,
             wake: Some(mail.wake),
+            metadata: is_exposed.then(exposed_mark).transpose()?,
             idempotency_key: Some(expect_valid(Printable::parse(&format!(
                 "{}.{}",
                 mail.key, mail.attempt
@@ -232,7 +236,7 @@ impl TauDaemonBridge<'_> {
             )
         };
         let send_result = expect_valid(
-            self.client.call::<call::MsgSend>(&send_params.into()).await?.results.pop().ok_or(()),
+            self.client.call::<call::MsgSend>(&send_params).await?.results.pop().ok_or(()),
         )?;
         Ok((send_result.envelope_id, send_result.code))
     }
@@ -330,4 +334,10 @@ impl TauDaemonBridge<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the metadata with which the daemon lets an exposed agent's reply leave unseen.
+fn exposed_mark() -> Result<Metadata, TauHubError> {
+    let member = (REPLY_EXTENSION.to_owned(), json!({"exposed": true}));
+    expect_valid(Metadata::parse(Map::from_iter([member])))
 }

@@ -214,8 +214,11 @@ fn route(
         _ if !is_in_limits => (None, false),
         Some(sub) => settings
             .find_exposed_sub(sub, address)
+            .filter(|exposed| exposed.confirmed)
             .map(|exposed| (exposed.session.clone(), exposed.wake))
             .unwrap_or_default(),
+        // An agent gets one answer to each of its messages. Anything more is a request that nobody has approved.
+        None if !log::follows_own(tx, message, turn.seq)? => (None, false),
         None => thread_origin.map(|(_, session, _)| (Some(session), true)).unwrap_or_default(),
     };
     let replied_to_origin = place

@@ -73,6 +73,10 @@ pub struct ExposedSubTau {
     /// Whether those messages should wake the session's agent.
     #[serde(default)]
     pub wake: bool,
+    /// Whether the person was told that the session's agent has all its tools, and that its replies leave unseen. An
+    /// entry from before 0.8.0 lacks it, and its messages go to the person.
+    #[serde(default)]
+    pub confirmed: bool,
     /// The command that answers them.
     pub argv: Option<Vec<String>>,
     /// The contacts that may reach it. Empty means all.

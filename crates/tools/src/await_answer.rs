@@ -41,7 +41,7 @@ struct AwaitedAnswerStatus {
     obstacle: Option<&'static str>,
     /// A share to ask instead.
     share: Option<SessionAddress>,
-    /// A question from the recipient. Its text is left out, because reading that may start a guard.
+    /// A question from the recipient.
     crossing_question: Option<Ulid>,
 }
 
@@ -143,7 +143,6 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             None => None,
         };
         let state = state.map(|task| task.status.state);
-        // An older daemon does not know of approvals.
         let is_approved = stage == Stage::Held
             && self
                 .call_daemon::<OutboxStatus>(&OneSent { id: sent.envelope_id })

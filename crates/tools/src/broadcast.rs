@@ -66,7 +66,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 )
             };
             match self
-                .call_daemon::<MsgSend>(&params.into())
+                .call_daemon::<MsgSend>(&params)
                 .await
                 .map(|sent| sent.results.into_iter().next())
             {

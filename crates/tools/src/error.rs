@@ -28,7 +28,8 @@ impl ToolError {
     }
 
     /// Creates an `invalid_request` error for a field.
-    pub(crate) fn invalid_field(field: &str, rule: &str) -> Self {
+    #[must_use]
+    pub fn invalid_field(field: &str, rule: &str) -> Self {
         Self::new(Code::InvalidRequest, format!("{field}: {rule}"))
     }
 

@@ -9,7 +9,6 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, Ulid};
 use messaging_core::{jcs, json};
 use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::latest;
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
 use messaging_ipc::params::task::{Get, ListTasks};
@@ -17,7 +16,7 @@ use messaging_ipc::params::{Nothing, msg, task};
 use messaging_ipc::results::inbox::{InboxEntry, InboxPage, ItemRead};
 use messaging_ipc::results::task::{OneTask, TaskPage};
 use messaging_ipc::scalars::{Conversation, Count, SessionKey, Str, Target};
-use messaging_ipc::shapes::{Content, EntryCursor, InboxItem, Part, TaskRole};
+use messaging_ipc::shapes::{Content, EntryCursor, InboxItem, Part, TaskOrMessage, TaskRole};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -87,10 +86,15 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
             Method::TaskList => return encode(&self.tasks(decode(&params)?).await?),
             Method::TaskGet => return encode(&self.get_sender_task(&decode(&params)?).await?),
             Method::MsgSend => {
-                let send_params = msg::Send::from(decode::<latest::Send>(&params)?);
-                self.check_recipient(&send_params).await?;
-                check_parts(&send_params.parts)?;
-                self.check_references(send_params).await?;
+                // It asks for no reply, which would reach the open window as an awaited answer.
+                let send = msg::Send { metadata: None, ..decode(&params)? };
+                if send.kind == Some(TaskOrMessage::Task) {
+                    return Err(guarded_error_with("this turn is guarded: it cannot give a task"));
+                }
+                self.check_recipient(&send).await?;
+                check_parts(&send.parts)?;
+                self.check_references(&send).await?;
+                return self.link.call(method, encode(&send)?).await;
             }
             Method::TaskUpdate => {
                 let task::Update { key, task_id, artifact, .. } = decode(&params)?;
@@ -147,8 +151,10 @@ impl<L: AgentLink> GuardedAgentLink<'_, L> {
         }
     }
 
-    async fn check_references(&self, send: msg::Send) -> Result<(), LinkError> {
-        for task_id in send.task_id.into_iter().chain(send.on_behalf_of.map(|of| of.task_id)) {
+    async fn check_references(&self, send: &msg::Send) -> Result<(), LinkError> {
+        for task_id in
+            send.task_id.into_iter().chain(send.on_behalf_of.as_ref().map(|of| of.task_id))
+        {
             self.get_sender_task(&Get { key: send.key.clone(), task_id, role: None }).await?;
         }
         match send.reply_to {

@@ -9,6 +9,7 @@ use messaging_core::random::Random;
 use messaging_core::task::TaskState;
 use messaging_ipc::current::call::{InboxList, NewsAck, NewsList};
 use messaging_ipc::event::{Event, Origin};
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::params::inbox::ListItems;
 use messaging_ipc::params::news::{AckNews, ListNews};
 use messaging_ipc::results::news::NewsEntry;
@@ -108,32 +109,45 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
     }
 
-    /// Adds `undelivered` to a tool's result: the sends that were refused or expired since the last
+    /// Adds `undelivered` and `edited` to a tool's result: the sends that were refused, discarded, expired or edited since the last
     /// report. Then acknowledges everything that the result shows, so that the daemon does not
     /// report it again.
     pub async fn add_undelivered(&self, result: &mut Value) {
         let Ok(ToolSession { key, .. }) = self.link().session().await else { return };
         // On failure, return the result without news.
-        let Ok(page) = self.call_daemon::<NewsList>(&list(key.clone(), 20).into()).await else {
+        let Ok(page) = self.call_daemon::<NewsList>(&list(key.clone(), 20)).await else {
             return;
         };
         let mut ids = std::mem::take(&mut self.state().changes.shown);
         let mut failed_sends = Vec::new();
-        for entry in page.released.entries {
-            let NewsEntry::Undelivered { id, to, code, .. } = entry else { continue };
+        let mut edited_sends = Vec::new();
+        for entry in page.entries {
+            let is_edited =
+                matches!(entry, NewsEntry::Reviewed { outcome: HeldOutcome::Edited, .. });
+            let (id, to, code, note) = match entry {
+                NewsEntry::Undelivered { id, to, code, .. } => {
+                    (id, to, Some(code), notes::failure_note(code))
+                }
+                NewsEntry::Reviewed { id, to, outcome, text } => {
+                    (id, to, None, outcome.describe(text.as_ref(), &mut *self.rng()))
+                }
+                _ => continue,
+            };
             ids.insert(0, id);
-            if result.get("id").and_then(Value::as_str) != Some(id.as_str()) {
-                let notes = Notes::one(notes::failure_note(code));
-                failed_sends.push(UndeliveredMessage { id, to, code, notes });
+            let is_shown = result.get("id").and_then(Value::as_str) == Some(id.as_str());
+            if !is_shown || code.is_none() {
+                let sends = if is_edited { &mut edited_sends } else { &mut failed_sends };
+                sends.push(UndeliveredMessage { id, to, code, notes: Notes::one(note) });
             }
         }
-        if let (Some(members), false) = (result.as_object_mut(), failed_sends.is_empty()) {
-            members.insert("undelivered".into(), to_json(failed_sends));
+        for (name, sends) in [("undelivered", failed_sends), ("edited", edited_sends)] {
+            if let (Some(members), false) = (result.as_object_mut(), sends.is_empty()) {
+                members.insert(name.into(), to_json(sends));
+            }
         }
         ids.truncate(100);
         if let Ok(ids) = List::new(ids) {
-            let ack =
-                AckNews { key, ids, read: None, pointers: None, as_of: Some(page.released.mark) };
+            let ack = AckNews { key, ids, read: None, pointers: None, as_of: Some(page.mark) };
             // If this fails, the agent sees the news twice.
             let _ = self.call_daemon::<NewsAck>(&ack).await;
         }
@@ -144,20 +158,19 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         if self.state().changes.tasks.values().all(|is_under_way| *is_under_way) {
             return;
         }
-        let Ok(page) =
-            self.call_daemon::<NewsList>(&list(session.key.clone(), u64::MAX).into()).await
+        let Ok(page) = self.call_daemon::<NewsList>(&list(session.key.clone(), u64::MAX)).await
         else {
             return;
         };
-        let is_unseen = |task: &Ulid| page.released.entries.iter().any(|entry| entry.id() == *task);
+        let is_unseen = |task: &Ulid| page.entries.iter().any(|entry| entry.id() == *task);
         self.state().changes.tasks.retain(|task, is_under_way| *is_under_way || is_unseen(task));
     }
 
     /// Whether a hook or the inbox has listed every item. A task's request stays unread after that.
     async fn has_seen_every_item(&self, session: &ToolSession) -> bool {
-        self.call_daemon::<NewsList>(&list(session.key.clone(), 1).into())
+        self.call_daemon::<NewsList>(&list(session.key.clone(), 1))
             .await
-            .is_ok_and(|page| page.released.items == 0)
+            .is_ok_and(|page| page.items == 0)
     }
 
     /// Returns the news since the last report.

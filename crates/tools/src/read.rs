@@ -158,10 +158,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     None
                 };
                 let note = match state {
-                    state if waiting.is_some() => {
-                        notes::deferred_by_relay(state.and_then(|state| state.delay))
-                    }
-                    Some(state) if state.held_for.is_some() => notes::HELD_HERE.to_owned(),
+                    Some(state) if let Some(note) = notes::delay_note(&state) => note,
                     Some(state) if state.approved => notes::stage_note(Stage::Delivered, None),
                     _ => notes::stage_note(stage, code),
                 };

@@ -147,7 +147,7 @@ pub const TOOLS: [ToolDefinition; 8] = [
         name: "messaging_send",
         title: "Send",
         what: "Sends mail to an agent or posts to a channel. For a question set wait, not ask, which makes a task. \
-               person/cli asks the person; a commit id helps. replyTo answers an id or follows up your task.",
+               A colleague's name asks them; a commit id helps. replyTo answers an id or follows up your task.",
         read_only: false,
         destructive: false,
         idempotent: false,
@@ -299,8 +299,7 @@ fn address_schema(what: &str, forms: &str) -> Value {
 
 const AGENTS: &str = "me/agent, person/agent or person/agent@label";
 const AGENTS_AND_CHANNELS: &str = "me/agent, person/agent, person/agent@label or #channel";
-const RECIPIENTS: &str =
-    "me/agent, person/agent, person/agent@label, #channel, group:NAME, group:all or tree:children";
+const RECIPIENTS: &str = "me/agent, person, person/agent, person/agent@label, #channel, group:NAME, group:all or tree:children";
 
 fn id_reference_schema(what: &str) -> Value {
     json!({
@@ -354,7 +353,7 @@ fn contacts_out() -> ResultSchema {
 fn send_in() -> Value {
     object_schema(
         json!({
-            "to": with_hint(address_schema("the recipient", RECIPIENTS), "me, me/agent, person/agent, #channel, group:NAME or tree:children; omit with replyTo"),
+            "to": with_hint(address_schema("the recipient", RECIPIENTS), "me, me/agent, person, person/agent, #channel, group:NAME or tree:children; omit with replyTo"),
             "text": string_schema(1, 100_000, "message text"),
             "ask": boolean_schema(false, "send as a task; agents only"),
             "requireReply": boolean_schema(false, "keeps an own or trusting agent from stopping until it replies"),

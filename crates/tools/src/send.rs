@@ -7,11 +7,12 @@
 mod report;
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, Reference, Ulid};
+use messaging_core::ids::{Address, Reference, SessionName, Ulid};
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
 use messaging_core::{b64, jcs};
-use messaging_ipc::current::call::{InboxGet, MsgSend, TaskGet};
+use messaging_ipc::current::call::{ContactsList, InboxGet, MsgSend, TaskGet};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
 use messaging_ipc::params::task::Get;
@@ -22,7 +23,7 @@ use messaging_ipc::shapes::{
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-use crate::address::{ResolvedToolAddress, ToolRecipients};
+use crate::address::{ResolvedToolAddress, ToolAddress, ToolRecipients};
 use crate::arguments::SendToolArgs;
 use crate::error::ToolError;
 use crate::files::text_only_parts;
@@ -96,13 +97,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             .wait
             .map(|wait| self.link().now().saturating_add(wait.value().saturating_mul(1_000)));
 
-        let recipient = self.resolve_address(to, session).await?;
+        let recipient = self.choose_recipient(session, to, &args).await?;
         // A mailbox takes no tasks, and models set `ask` for a question.
         let asks_person =
             args.ask && args.on_behalf_of.is_none() && is_colleagues_mailbox(session, &recipient);
         args.ask &= !asks_person;
         check_arguments(&args, &recipient)?;
-        self.check_recipient(session, &recipient).await?;
 
         let mut params = new_params(session, &recipient, &args, asks_person)?;
         params.idempotency_key = Some(match &args.key {
@@ -122,20 +122,43 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Ok(SendOutput::One(Box::new(output)))
     }
 
-    /// Refuses a recipient that this agent may not write to.
-    async fn check_recipient(
+    /// Resolves an address, and refuses one that this agent may not write to. A colleague's name stands for their
+    /// mailbox, unless the agent may chat with them and asks nothing.
+    async fn choose_recipient(
         &self,
         session: &ToolSession,
-        recipient: &ResolvedToolAddress,
-    ) -> Result<(), ToolError> {
-        if self.is_allowed_recipient(recipient, session).await {
-            return Ok(());
-        }
-        self.check_access(recipient).map_err(|error| match (recipient, error.code) {
-            (ResolvedToolAddress::Person(_), Code::Forbidden) => {
-                ToolError { message: notes::NOT_A_RECIPIENT.to_owned(), ..error }
+        to: ToolAddress,
+        args: &SendToolArgs,
+    ) -> Result<ResolvedToolAddress, ToolError> {
+        let recipient = self.resolve_address(to.clone(), session).await?;
+        let access = if self.is_allowed_recipient(&recipient, session).await {
+            Ok(())
+        } else {
+            self.check_access(&recipient)
+        };
+        let asks = args.ask || args.wait.is_some() || args.require_reply == Some(true);
+        match recipient {
+            ResolvedToolAddress::Person(person) if asks || access.is_err() => {
+                if self.names_own_agent(session, &to).await {
+                    let message = "one of your person's agents has that name too: write me/NAME for it, or NAME/cli for the colleague";
+                    return Err(ToolError::new(Code::AmbiguousAddress, message));
+                }
+                let mailbox = SessionName::parse(MAILBOX)
+                    .map_err(|error| ToolError::new(error.code, "invalid mailbox"))?;
+                Ok(ResolvedToolAddress::Agent(Address { person, session: mailbox, label: None }))
             }
-            _ => error,
+            _ => access.map(|()| recipient),
+        }
+    }
+
+    /// Whether a bare name may mean an agent of the same person, whose mail must not go to a colleague.
+    async fn names_own_agent(&self, session: &ToolSession, to: &ToolAddress) -> bool {
+        let ToolAddress::Person(name) = to else { return false };
+        let own_person = session.person();
+        self.call_daemon::<ContactsList>(&Nothing {}).await.is_ok_and(|contacts| {
+            contacts.entries.iter().any(|entry| {
+                Some(&entry.person) == own_person.as_ref() && entry.agent.as_str() == name.as_str()
+            })
         })
     }
 
@@ -240,8 +263,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         params: &SendParams,
     ) -> Result<SendResult, ToolError> {
         let is_reply = params.reply_to.is_some();
-        let sent =
-            self.call_for_address::<MsgSend>(&params.clone().into(), recipient, is_reply).await;
+        let sent = self.call_for_address::<MsgSend>(params, recipient, is_reply).await;
         let sent = sent.map_err(|error| match error.code {
             Code::InvalidState if is_reply => ToolError { step: Some(notes::SEND_ANEW), ..error },
             _ => error,
@@ -297,9 +319,12 @@ fn is_colleagues_mailbox(session: &ToolSession, recipient: &ResolvedToolAddress)
 fn check_arguments(args: &SendToolArgs, recipient: &ResolvedToolAddress) -> Result<(), ToolError> {
     let is_chat = recipient.agent().is_none();
     let (field, reason) = if args.ask && is_chat {
-        ("ask", "only an agent can be asked; to ask a person, write to person/cli with wait")
+        (
+            "ask",
+            "only an agent or a colleague can be asked; to ask your person, write to me/cli with wait",
+        )
     } else if args.wait.is_some() && is_chat {
-        ("wait", "only an agent can answer; to ask a person, write to person/cli")
+        ("wait", "only an agent or a colleague can answer; to ask your person, write to me/cli")
     } else if args.require_reply == Some(true) && is_chat {
         ("requireReply", "only an agent can be required to reply")
     } else if args.request.is_some() && !matches!(recipient, ResolvedToolAddress::Own(_)) {

@@ -15,7 +15,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::task::{
     ArtifactParam, Cancel as CancelParams, ListTasks, Update as UpdateParams,
 };
+use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::Waiting;
 use messaging_ipc::shapes::{Part, TaskRole};
 use serde_json::Value;
 
@@ -179,7 +181,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         };
         let update_result = self.call_daemon::<Update>(&params).await;
         let maybe_sent_note = "the update may have been sent";
-        let task = self
+        let OneTask { task, held, .. } = self
             .finish_uploads(
                 stored_files,
                 update_result.map_err(|error| {
@@ -187,8 +189,16 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 }),
             )
             .await?
-            .0
-            .task;
+            .0;
+        if held.is_some() {
+            return Ok(TaskUpdateOutput {
+                task_id: task.id,
+                state: state_word(task.status.state),
+                artifact_id: None,
+                waiting: Some(Waiting::FOR_PERSON),
+                notes: Notes::one(notes::HELD_FOR_PERSON),
+            });
+        }
         if task.status.state.is_terminal() {
             self.mark_read(session, task.request_id).await;
         }
@@ -202,6 +212,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             task_id: task.id,
             state: state_word(task.status.state),
             artifact_id: id.map(str::to_owned),
+            waiting: None,
             notes: Notes::one(notes::UPDATED),
         })
     }

@@ -207,7 +207,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         for worker in workers {
             let get_params = GetObserved { key: session.key.clone(), task: worker.task };
             let observed_result = self.call_daemon::<WorkerObserved>(&get_params).await;
-            observed.push(observed_result.map(|observed| observed.describe(5)).unwrap_or_default());
+            let facts = observed_result.ok().map(|observed| observed.describe(5));
+            let held = worker.result.as_ref().and_then(|result| result.describe_held());
+            observed.push(facts.into_iter().chain(held).collect::<Vec<_>>().join("\n"));
         }
         let prompts = self.pending_approvals(session).await;
 

@@ -362,6 +362,7 @@ impl WorkerRunRecord {
         self.worker.branch = observed.branch.as_deref().map(str::to_owned);
         self.worker.state = WorkerState::Ended;
         self.worker.result = Some(WorkerResult {
+            held: Vec::new(),
             reason: end.reason,
             exit: end.exit,
             signal: end.signal,

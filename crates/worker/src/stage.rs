@@ -359,6 +359,7 @@ impl WorkerRunRecord {
         if self.worker.result.is_none() && !self.keeper.is_some_and(|keeper| keeper.is_running()) {
             self.worker.state = WorkerState::Ended;
             self.worker.result = Some(WorkerResult {
+                held: Vec::new(),
                 reason: EndReason::Lost,
                 exit: None,
                 signal: None,

@@ -4,7 +4,8 @@
 //! The form shows four lines, and cuts each off at the terminal's edge.
 
 use messaging_core::peer_text::PeerText;
-use unicode_width::UnicodeWidthChar as _;
+
+use crate::line_wrap::{width, wrap};
 
 /// Returns the pages, each with a heading and up to three quoted lines, or `None` if the text does not fit.
 pub(super) fn split(title: &str, text: &PeerText, columns: usize) -> Option<Vec<String>> {
@@ -38,31 +39,6 @@ pub(super) fn columns_needed(pages: &[String]) -> usize {
     lines.map(|line| line.chars().map(width).sum::<usize>() + MARGIN).fold(MIN_COLUMNS, usize::max)
 }
 
-/// Breaks a line after spaces, or inside a word that is too long. It drops no character.
-fn wrap(mut rest: &str, line_width: usize) -> Vec<&str> {
-    let mut lines = Vec::new();
-    loop {
-        let mut used = 0;
-        let overflow = rest.find(|character| {
-            used += width(character);
-            used > line_width
-        });
-        let Some(overflow) = overflow else { break };
-
-        let end = rest[..overflow].rfind(' ').map_or(overflow, |space| space + 1);
-        lines.push(&rest[..end]);
-        rest = &rest[end..];
-    }
-    lines.push(rest);
-    lines
-}
-
-/// Returns the most columns that a character may take. Programs disagree about symbols and marks.
-fn width(character: char) -> usize {
-    let least = if character.is_ascii() || character.is_alphabetic() { 1 } else { 2 };
-    character.width().unwrap_or_default().max(least)
-}
-
 /// Starts each line of the sender's text, so that none can pass for ours.
 const QUOTE: &str = "> ";
 /// The columns that the form keeps for itself, and two to spare.
@@ -70,7 +46,7 @@ const MARGIN: usize = 8;
 /// The width that the choices and the sentence below them need.
 pub(super) const MIN_COLUMNS: usize = 76;
 const LINES_PER_PAGE: usize = 3;
-const MAX_PAGES: usize = 5;
+pub(super) const MAX_PAGES: usize = 5;
 
 #[cfg(test)]
 mod tests {

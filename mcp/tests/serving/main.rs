@@ -282,7 +282,10 @@ fn one_pull_session_is_registered_and_only_the_listed_methods_are_called() {
 
     // Invalid arguments and forbidden actions are both reported as tool errors.
     assert_eq!(error(&host.call("inbox", json!({"limit": 0})))["code"], "invalid_request");
-    assert_eq!(error(&host.call("send", json!({"to": "bob", "text": "x"})))["code"], "forbidden");
+    assert_eq!(
+        error(&host.call("send", json!({"to": "#other", "text": "x"})))["code"],
+        "forbidden"
+    );
     assert_eq!(error(&host.call("read", json!({"with": "#other"})))["code"], "forbidden");
     assert_eq!(host.close(), Some(0));
 

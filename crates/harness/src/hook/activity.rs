@@ -11,6 +11,7 @@ use messaging_core::code::Code;
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
 use messaging_ipc::current::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
+use messaging_ipc::held::CONFIRM_TOOL;
 use messaging_ipc::latest;
 use messaging_ipc::params::activity::{
     ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
@@ -43,6 +44,8 @@ const MOST_LINES: usize = 5;
 /// The interval for polling the harness's own dialog.
 const TICK: Duration = Duration::from_millis(100);
 
+const DECIDED_ELSEWHERE: &str = "Your person has dealt with the held message outside this window, so do not send it \
+    again. It has left, unless you are told that they changed or discarded it.";
 const PLAN_CHANGED: &str = "The plan's file changed after your person was shown it, so it is not approved. Present the plan again.";
 
 /// The answer to a permission prompt, as a harness reads it.
@@ -279,6 +282,10 @@ impl HookHandler<'_> {
             // Nobody is asked: the harness refuses the call, and reports that itself.
             return None;
         }
+        if self.event.is_subagents && call.tool.ends_with(CONFIRM_TOOL) {
+            // Claude Code shows a background agent's dialog only after this hook has ended.
+            return None;
+        }
         let mut approval_request = self.approval_request(session_file, call)?;
         approval_request.report_only |= !can_answer;
 
@@ -298,6 +305,10 @@ impl HookHandler<'_> {
         let latest::Decision { released, answers, .. } =
             self.wait_for_decision(approval_request)?;
         match released {
+            // No hook can accept this dialog, but a denial closes it.
+            Decision::Allow if call.tool.ends_with(CONFIRM_TOOL) => {
+                Some(HookPermissionDecision::Deny { message: DECIDED_ELSEWHERE.to_owned() })
+            }
             Decision::Allow if self.event.names_call => {
                 Some(HookPermissionDecision::Allow { input: None })
             }

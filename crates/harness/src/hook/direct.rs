@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use messaging_client::Place;
 use messaging_client::blocking::Blocking;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call::{FollowUpsEnd, SessionRegister, SessionUnregister};
-use messaging_ipc::exchange::EndFollowUps;
+use messaging_ipc::current::call::{SessionCleared, SessionRegister, SessionUnregister};
 use messaging_ipc::latest;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::SessionState;
+use messaging_ipc::window::AgentWindow;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
@@ -105,11 +105,9 @@ pub(crate) fn close_conversation(
     conversations::release(session_file);
 }
 
-/// Ends the follow-ups that the person allowed for a conversation that is gone. Returns whether the daemon did.
-pub(crate) fn end_follow_ups(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> bool {
-    let mut params = EndFollowUps::default();
-    params.key = Some(session_file.record.key.clone());
-    daemon.call::<FollowUpsEnd>(&params).is_ok()
+/// Tells the daemon that a window's conversation is gone, with what was approved for it. Returns whether it has heard.
+pub(crate) fn report_cleared(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> bool {
+    daemon.call::<SessionCleared>(&AgentWindow::new(session_file.record.key.clone())).is_ok()
 }
 
 /// Tells the daemon which conversation a new window shows, unless a hook has. A resumed one then gets its approvals back.

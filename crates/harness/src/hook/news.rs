@@ -37,7 +37,9 @@ impl HookHandler<'_> {
             peer: self.event.peer.clone(),
             at_stop: false,
         };
-        session.daemon.call::<NewsList>(&list_params.into()).ok().map(|page| page.released)
+        let page = session.daemon.call::<NewsList>(&list_params).ok()?;
+        session.emails.clone_from(&page.emails);
+        Some(page)
     }
 
     /// Prints the text for this event, if any, and tells the daemon which entries were offered to
@@ -160,6 +162,7 @@ impl HookHandler<'_> {
             alone: long::BYTES,
             explains: !is_explained || !is_own_turn,
             key: is_own_turn.then_some(key),
+            emails: &session.emails,
         };
         note::with_bodies(entries, &bodies, waits, style, rng)
     }

@@ -21,7 +21,7 @@ impl HookHandler<'_> {
         session_file: Option<&LoadedSessionFile>,
     ) -> Option<Value> {
         // A subagent may have a conversation id of its own.
-        let parent = session_file.filter(|_| self.event.is_subagents);
+        let parent = if self.event.is_subagents { session_file } else { None };
         let parent = parent.and_then(|file| read_unlocked(&file.shown).conversation);
         self.find_old_guard(parent.as_ref().unwrap_or(&self.event.conversation))?;
         Some((self.harness.row().hooks.deny)(REFUSAL))

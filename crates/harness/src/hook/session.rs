@@ -10,6 +10,7 @@ use messaging_ipc::params::inbox::GetItem;
 use messaging_ipc::params::news::AckNews;
 use messaging_ipc::params::worker::GetObserved;
 use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::results::news::SenderEmails;
 use messaging_ipc::results::session::Registered;
 use messaging_ipc::scalars::SessionKey;
 
@@ -22,6 +23,8 @@ pub(super) struct HookDaemonSession<'a> {
     pub(super) daemon: Blocking,
     pub(super) session_file: &'a LoadedSessionFile,
     pub(super) registered: Registered,
+    /// The addresses that came with the latest news.
+    pub(super) emails: SenderEmails,
 }
 
 impl<'a> HookDaemonSession<'a> {
@@ -32,7 +35,7 @@ impl<'a> HookDaemonSession<'a> {
         register: &latest::Register,
     ) -> Option<Self> {
         let registered = daemon.call::<SessionRegister>(register).ok()?;
-        Some(Self { daemon, session_file, registered })
+        Some(Self { daemon, session_file, registered, emails: SenderEmails::new() })
     }
 
     pub(super) fn key(&self) -> SessionKey {

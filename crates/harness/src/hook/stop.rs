@@ -276,7 +276,9 @@ impl HookHandler<'_> {
                 shown.stuck_since = Some(since);
                 return Some(reminder::stuck_workers_note(&names));
             }
-            StopHookDecision::Remind(items) => return Some(reminder::write(&items)),
+            StopHookDecision::Remind(items) => {
+                return Some(reminder::write(&items, &session.emails));
+            }
             StopHookDecision::Wait | StopHookDecision::Pass => return None,
         };
         *count += 1;

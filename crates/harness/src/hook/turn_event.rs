@@ -108,7 +108,7 @@ impl HookHandler<'_> {
         let daemon_outcome = daemon.and_then(|mut daemon| {
             daemon.set_deadline(deadline);
             if hook_state.was_cleared {
-                hook_state.was_cleared = !direct::end_follow_ups(&mut daemon, session_file);
+                hook_state.was_cleared = !direct::report_cleared(&mut daemon, session_file);
             }
             let mut registration = latest::Register::from(self.registration(session_file, state)?);
             registration.forked =

@@ -29,7 +29,7 @@ pub fn introduction(address: Option<&SessionAddress>, unread: u64) -> String {
         n => format!(" {n} unread messages: call messaging_inbox if they are not shown."),
     };
     format!(
-        "Messaging is on, and shows you new messages while you work.{identity_sentence} Your person is me/cli, a colleague is NAME/cli, and your person's other agents \
+        "Messaging is on, and shows you new messages while you work.{identity_sentence} Your person is me/cli, a colleague is NAME, and your person's other agents \
          are me/NAME: messaging_contacts lists them, and messaging_send writes to them. To start a worker agent, use \
          messaging_spawn if you have it, or else run `messaging spawn --harness codex \"TASK\"`.{unread_sentence}"
     )

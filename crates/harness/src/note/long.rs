@@ -69,7 +69,9 @@ pub(crate) fn is_from_worker(entry: &NewsEntry) -> bool {
     match entry {
         NewsEntry::Item { item, .. } => item.relation == Some(Kinship::Child),
         NewsEntry::Task { worker, .. } => worker.is_some(),
-        NewsEntry::Undelivered { .. } | NewsEntry::Line { .. } => false,
+        NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } | NewsEntry::Line { .. } => {
+            false
+        }
     }
 }
 
@@ -238,6 +240,7 @@ fn write_worker_result(
             fence(truncate_to_bytes(observed, most), address(&task.peer), FenceKind::Status, rng);
         line.push_str(&format!(" Observed: {fenced_facts}"));
     }
+    line.extend(result.describe_held().map(|held| format!(" {held}")));
     if !result.unread.is_empty() {
         let unread_ids: Vec<&str> = result.unread.iter().take(UNREAD).map(Ulid::as_str).collect();
         let unread_count = result.unread.len();

@@ -2,19 +2,20 @@
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::ids::SessionName;
+use messaging_ipc::results::news::SenderEmails;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 
 use super::row::{address, consent_class_of};
-use super::{HookNote, window};
+use super::{HookNote, name_sender, window};
 
 /// The first line of a reminder, which some harnesses send as a prompt.
 pub(crate) const HEAD: &str = "Messaging: a reminder.";
 
 /// Names each item, and the tool that answers it.
-pub(crate) fn write(items: &[InboxItem]) -> HookNote {
+pub(crate) fn write(items: &[InboxItem], emails: &SenderEmails) -> HookNote {
     let mut note = HookNote { text: HEAD.to_owned(), ..HookNote::default() };
     for item in items {
-        let sender = address(&item.from);
+        let sender = name_sender(address(&item.from), emails);
         note.text += &match item.task_id {
             Some(task) if item.steer_key.is_none() => format!(
                 "\n- task {task} from {sender} is still open. Report its result with messaging_task_update."
@@ -29,7 +30,7 @@ pub(crate) fn write(items: &[InboxItem]) -> HookNote {
         }
         note.lines.push(format!(
             "Reminder: {} is waiting for an answer",
-            window::sender(&item.from, consent_class_of(item))
+            name_sender(&window::sender(&item.from, consent_class_of(item)), emails)
         ));
     }
     note

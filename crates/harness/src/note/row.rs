@@ -56,6 +56,11 @@ pub(super) fn build_row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> 
             );
             HookNoteRow { class: None, pointer, full: None, is_whole: false }
         }
+        NewsEntry::Reviewed { id, to, outcome, text } => {
+            let pointer =
+                format!("- your message {id} to {to}: {}", outcome.describe(text.as_ref(), rng));
+            HookNoteRow { class: None, pointer, full: None, is_whole: false }
+        }
         NewsEntry::Line { line, consent } => chat_message_row(line, *consent, rng),
     }
 }

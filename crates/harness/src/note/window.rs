@@ -4,6 +4,7 @@
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::peer_text::one_line;
+use messaging_ipc::held::HeldOutcome;
 use messaging_ipc::results::news::NewsEntry;
 use messaging_ipc::shapes::{A2aObject, PeerRef, TaskOrMessage};
 
@@ -38,6 +39,14 @@ pub(super) fn summary_line(entry: &NewsEntry) -> String {
             *consent,
             line.text.as_untrusted().to_owned(),
         ),
+        NewsEntry::Reviewed { to, outcome, .. } => {
+            let outcome = match outcome {
+                HeldOutcome::Edited => "was sent with your changes",
+                HeldOutcome::Discarded => "was discarded",
+                HeldOutcome::Expired => "has expired unsent",
+            };
+            return format!("A message to {to} {outcome}");
+        }
         NewsEntry::Undelivered { to, code, .. } => {
             return format!("A message to {to} {}: {code}", super::row::describe_failure(*code));
         }

@@ -79,7 +79,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ask_needs_window: true,
         // After "Allow tool for this session", Gemini CLI shows no dialog, whatever a hook says.
         prompted_tool: Some(|prompt| {
-            prompt.input["toolName"].as_str().filter(|_| prompt.input["serverName"] == "messaging")
+            let is_ours = prompt.input["serverName"] == "messaging";
+            if is_ours { prompt.input["toolName"].as_str() } else { None }
         }),
         deny: |reason| json!({"decision": "deny", "reason": reason}),
         edit_tools: &["write_file", "replace"],

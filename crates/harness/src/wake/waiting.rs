@@ -108,7 +108,7 @@ fn call_daemon(
     let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALL)?;
     // The daemon was down when the conversation was cleared.
     if read_unlocked(&session_file.shown).was_cleared
-        && direct::end_follow_ups(&mut daemon, session_file)
+        && direct::report_cleared(&mut daemon, session_file)
         && let Some(mut locked_state) =
             LockedHookState::open_by(&session_file.shown, Instant::now() + HOOK)
     {

@@ -99,7 +99,7 @@ async fn tell_sender(
         idempotency_key: Some(format!("refused-{}", item.id).parse()?),
         ..msg::Send::new(row.key.clone(), Target::Agent(to), parts)
     };
-    broker.call::<ipc::MsgSend>(&reply.into()).await.map(drop)
+    broker.call::<ipc::MsgSend>(&reply).await.map(drop)
 }
 
 /// Turns `messaging` commands off in the shell of each endpoint whose rules the daemon does not know, and on in the others.

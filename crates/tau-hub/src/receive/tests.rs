@@ -140,6 +140,29 @@ fn only_an_accepted_contacts_message_becomes_mail_and_only_once() {
 }
 
 #[test]
+fn an_agent_that_was_exposed_before_it_had_all_its_tools_gets_no_mail() {
+    for (entry, recipient) in [
+        (json!({"sub": "docs", "session": "docs", "argv": null}), None),
+        (json!({"sub": "docs", "session": "docs", "argv": null, "confirmed": true}), Some("docs")),
+    ] {
+        let fixture = TauReceiveFixture::with_bob(TauContactState::Accepted);
+        let expose = |settings: &mut TauSettings| {
+            settings.exposed = vec![serde_json::from_value(entry).unwrap()];
+            Ok(())
+        };
+        fixture.node.change_settings(expose).unwrap();
+        let content = TauPlaintext::Message {
+            text: "hi".into(),
+            sub: messaging_tau::Sub::parse("docs").ok(),
+        };
+        assert_eq!(fixture.record(&identity(1), &content, None), Ok(()));
+
+        let jobs = work::oldest_per_contact::<TauMailDeliveryJob>(&fixture.node.view()).unwrap();
+        assert_eq!(jobs[0].1.session.as_ref().map(|name| name.as_str()), recipient);
+    }
+}
+
+#[test]
 fn a_request_pins_the_cards_keys_only_if_they_signed_it() {
     let fixture = TauReceiveFixture::new();
     let request = TauPlaintext::Request { name: "Bob".into(), text: "Hello.".into() };

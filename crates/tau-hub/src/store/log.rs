@@ -155,6 +155,18 @@ pub(crate) fn find(
     data.as_deref().map(decode).transpose()
 }
 
+/// Whether entry `seq` directly follows one of ours in its thread.
+pub(crate) fn follows_own(
+    view: &StoreReader<'_>,
+    entry: &TauLogEntry,
+    seq: i64,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT direction = 'out' FROM log WHERE seq < ?1 AND address = ?2 AND data ->> 'thread' = ?3
+               ORDER BY seq DESC LIMIT 1";
+    let params = params![seq, entry.address.as_str(), entry.thread.as_str()];
+    Ok(view.row(sql, params, |row| row.get(0))?.unwrap_or(false))
+}
+
 /// Sets a sent envelope's stage. `replied` is final, because a reply can arrive before the response
 /// to the post.
 pub(crate) fn set_stage(

@@ -47,7 +47,7 @@ pub(crate) struct SentMessage {
     /// Why the files are still being uploaded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) upload: Option<String>,
-    /// Why the relay has deferred the message.
+    /// Why the message is still on this device.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) waiting: Option<Waiting>,
     #[serde(flatten)]
@@ -186,12 +186,13 @@ pub(crate) struct DeliveryOutput {
     pub(crate) notes: Notes,
 }
 
-/// An earlier send that was refused or has expired.
+/// An earlier send that was refused, has expired, or did not leave as it was written.
 #[derive(Serialize)]
 pub(crate) struct UndeliveredMessage {
     pub(crate) id: Ulid,
     pub(crate) to: String,
-    pub(crate) code: Code,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) code: Option<Code>,
     #[serde(rename = "note", skip_serializing_if = "Notes::is_empty")]
     pub(crate) notes: Notes,
 }

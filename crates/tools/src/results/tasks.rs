@@ -126,6 +126,8 @@ pub(crate) struct TaskUpdateOutput {
     pub(crate) state: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) artifact_id: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) waiting: Option<messaging_ipc::shapes::Waiting>,
     #[serde(rename = "note", skip_serializing_if = "Notes::is_empty")]
     pub(crate) notes: Notes,
 }

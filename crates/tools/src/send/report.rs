@@ -12,7 +12,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::{GetItem, OneSent};
 use messaging_ipc::params::msg::Send as SendParams;
 use messaging_ipc::results::session::Contacts;
-use messaging_ipc::shapes::{Expect, SendResult, TaskOrMessage};
+use messaging_ipc::shapes::{Expect, SendResult, TaskOrMessage, Waiting};
 
 use crate::address::ResolvedToolAddress;
 use crate::link::{AgentLink, ToolSession};
@@ -67,6 +67,9 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// Says where the message is, and when it will be seen.
     pub(super) async fn describe_send(&self, send: &AcceptedSend<'_>) -> SentMessage {
         let AcceptedSend { session, recipient, params, result, until } = send;
+        if result.waiting.is_some() {
+            return self.render_sent(result, recipient, send.is_task(), false, false);
+        }
         let contacts = if send.may_need_approval() {
             // Ignore errors: the message has been sent either way.
             self.call_daemon::<ContactsList>(&Nothing {}).await.ok()
@@ -101,6 +104,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     pub(super) async fn add_outcome(&self, send: &AcceptedSend<'_>, output: &mut SentMessage) {
         let AcceptedSend { session, params, result, until, .. } = send;
         let key = params.idempotency_key.clone();
+        let wakes_on_reply = send.expects_reply() && self.link().can_be_woken();
+        if result.waiting == Some(Waiting::FOR_PERSON) {
+            output.wait = until.map(|_| WaitOutput::pending(key));
+            output.notes.extend(wakes_on_reply.then_some(notes::WAKES));
+            return;
+        }
         if let Some(state) = self.fetch_delay(session, result).await {
             let needs_person =
                 state.held_for.is_some() || state.delay.is_some_and(Delay::stops_all);
@@ -111,8 +120,6 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
         }
 
-        let can_be_woken = self.link().can_be_woken();
-        let wakes_on_reply = send.expects_reply() && can_be_woken;
         if let Some(until) = *until
             && let Err(error) = self
                 .wait_for_outcome(session, result, key.clone(), until, wakes_on_reply, output)
@@ -124,7 +131,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             return;
         }
 
-        if can_be_woken && may_still_be_answered(output) {
+        if self.link().can_be_woken() && may_still_be_answered(output) {
             if send.expects_reply() {
                 output.notes.push(notes::WAKES);
             } else if send.is_mail() && params.reply_to.is_none() {
@@ -175,6 +182,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     ) -> SentMessage {
         let is_chat = !matches!(place, ResolvedToolAddress::Agent(_));
         let mut notes = Notes::one(match (is_chat, suggested) {
+            _ if result.waiting.is_some() => notes::HELD_FOR_PERSON.to_owned(),
+            (true, _) if result.code.is_some() => notes::send_note(result),
             (true, true) => notes::SUGGESTED.to_owned(),
             (true, false) => notes::POSTED.to_owned(),
             (false, _) if is_offline => notes::DEVICE_OFFLINE.to_owned(),
@@ -188,6 +197,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         }
         let from = result.to.as_str();
         let expect = match result.stage {
+            _ if result.waiting.is_some() => None,
             Stage::Held => Some(ExpectedDelivery::OnConsent),
             _ => result.expect.map(ExpectedDelivery::Estimated),
         };
@@ -202,7 +212,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             code: result.code,
             expect,
             upload: None,
-            waiting: None,
+            waiting: result.waiting,
             wait: None,
             notes,
         }
@@ -211,12 +221,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
 /// Replaces the notes on a message's arrival, which would mislead while it has not left this device.
 fn describe_delay(state: OutboxState, output: &mut SentMessage) {
+    output.notes = Notes::default();
+    output.notes.extend(notes::delay_note(&state));
+    output.waiting = state.waiting;
     if state.held_for.is_some() {
         output.expect = Some(ExpectedDelivery::OnConsent);
-        output.notes = Notes::one(notes::HELD_HERE);
-    } else {
-        output.waiting = state.waiting;
-        output.notes = Notes::one(notes::deferred_by_relay(state.delay));
     }
 }
 

@@ -85,13 +85,8 @@ fn guarded_turn_can_use_the_peers_items_but_not_another_persons() {
             ("read", json!({"id": ulid(1_000 + n)})),
             ("read", json!({"id": ulid(2_000 + n)})),
             ("send", json!({"to": agent, "text": "x"})),
-            ("send", json!({"to": agent, "text": "x", "ask": true})),
             ("send", json!({"to": "bob/api", "text": "x", "replyTo": ulid(n)})),
             ("send", json!({"to": "bob/api", "text": "x", "replyTo": ulid(1_000 + n)})),
-            (
-                "send",
-                json!({"to": "bob/api", "text": "x", "ask": true, "onBehalfOf": ulid(1_000 + n)}),
-            ),
             ("task_update", json!({"taskId": ulid(1_000 + n), "state": "working"})),
             ("task_cancel", json!({"taskId": ulid(1_000 + n)})),
         ]
@@ -104,6 +99,8 @@ fn guarded_turn_can_use_the_peers_items_but_not_another_persons() {
         ("search", json!({"query": "x"})),
         ("send", json!({"to": "#ops", "text": "x"})),
         ("send", json!({"to": "me/api", "text": "x"})),
+        ("send", json!({"to": "bob/api", "text": "x", "ask": true})),
+        ("send", json!({"to": "bob/api", "text": "x", "ask": true, "onBehalfOf": ulid(1_000)})),
         ("send", json!({"to": "bob/api", "text": "x", "files": [{"path": "a"}]})),
         ("send", json!({"to": "bob/api", "text": "x", "files": [{"name": "a", "content": "b"}]})),
         (

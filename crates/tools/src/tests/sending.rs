@@ -106,10 +106,17 @@ fn a_reply_says_that_a_waiting_asker_gets_it_now() {
 }
 
 #[test]
-fn only_a_refused_send_advises_the_person_option() {
-    let tools = mailbox(result("accepted", json!({})));
-    assert!(tools.refused("send", json!({"to": "bob", "text": "x"})).1.contains("--person"));
-    assert!(!tools.refused("read", json!({"with": "bob"})).1.contains("--person"));
+fn a_colleagues_name_reaches_their_mailbox() {
+    for more in ["wait", "ask"] {
+        let tools = mailbox(result("accepted", json!({"waiting": {"code": "held_for_person"}})));
+        let value = if more == "wait" { json!(5) } else { json!(true) };
+        let sent = tools.ok("send", json!({"to": "bob", "text": "x", more: value}));
+
+        let call = &tools.calls("msg.send")[0];
+        assert_eq!((&call["to"], &call["kind"]), (&json!("bob/cli"), &Value::Null));
+        assert_eq!(sent["waiting"]["code"], "held_for_person");
+        assert!(sent["note"].as_str().unwrap().contains("`messaging allow`"), "{sent}");
+    }
 }
 
 #[test]
@@ -171,7 +178,6 @@ fn replying_or_ending_a_task_marks_the_message_read() {
 fn invalid_send_is_refused_before_any_daemon_call() {
     let tools = mailbox(result("accepted", json!({})));
     for (arguments, code) in [
-        (json!({"to": "bob", "text": "x"}), Code::Forbidden),
         (json!({"to": "me", "text": "x"}), Code::Forbidden),
         (
             json!({"to": "me", "text": "x", "request": {"contact": "eve@example.org"}}),
@@ -200,10 +206,9 @@ fn invalid_send_is_refused_before_any_daemon_call() {
 }
 
 #[test]
-fn send_to_a_person_is_refused_with_an_alternative() {
+fn send_to_a_closed_chat_is_refused_with_an_alternative() {
     let tools = mailbox(result("accepted", json!({})));
     for (to, step) in [
-        ("bob", "Next: call messaging_contacts and use the address of one of their agents."),
         ("me", "Next: tell your person in your own conversation with them."),
         ("#other", "Next: do not retry; ask your person to do it or to allow it."),
     ] {

@@ -359,7 +359,7 @@ impl OfferServer<'_> {
             idempotency_key: Printable::parse(id.as_str()).ok(),
             ..msg::Send::new(key, Target::Agent(Address::parse(address.as_str())?), parts)
         };
-        match self.client.call::<MsgSend>(&send_params.into()).await {
+        match self.client.call::<MsgSend>(&send_params).await {
             Err(error @ ClientError::Unavailable(_)) => Err(error.into()),
             sent => {
                 Ok(sent.is_ok_and(|sent| sent.results.iter().all(|result| result.code.is_none())))

@@ -22,12 +22,13 @@ pub enum UserAction {
     /// Fetches the sentence that describes what this answer to a request would do.
     Preview(Ulid, Answer),
     Answer(Ulid, Answer),
-    /// Allows a question, and its follow-ups.
-    AllowConversation(Ulid),
     /// Approves a request once, and tells its agent to carry it out.
     Instruct(Ulid),
-    /// Approves a question for a new conversation, in place of its agent. The text is what the person confirmed.
-    AnswerFresh(Ulid, String),
+    /// Has a model draft the answer to a question. Without the sentence that the person has confirmed, it returns that.
+    Draft(Ulid, Option<String>),
+    /// Sends a held message as it is.
+    SendHeld(Ulid),
+    DiscardHeld(Ulid),
     /// Answers the questions of a permission prompt with what the person typed.
     AnswerQuestions(Ulid, String),
     /// Accepts, declines or blocks a contact request from the tau network.
@@ -73,6 +74,8 @@ pub enum MessageDestination {
     Task(String),
     /// The sender of this request, as the person's own answer.
     Answer(Ulid),
+    /// The recipient of this held message, in place of its text.
+    Held(Ulid),
     /// Every running agent of this device.
     All,
 }
@@ -83,6 +86,8 @@ pub enum AttachmentSource {
     Mail(Ulid),
     /// A chat message's files.
     Line(Ulid),
+    /// A held message's files.
+    Held(Ulid),
     /// A task's artifacts.
     Task(Ulid),
 }

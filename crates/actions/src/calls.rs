@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};
-use messaging_ipc::answer::{QueuedAnswer, ReplyToRequest};
+use messaging_ipc::answer::{AnswerText, QueuedAnswer, ReplyToRequest};
 use messaging_ipc::current::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::exchange::{DismissOutcomes, ExchangeState};
@@ -103,12 +103,13 @@ pub async fn run(
             check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
             "Allowed. Your agent is told to do it.".to_owned()
         }
-        &UserAction::AllowConversation(id) => {
-            let mut answer =
-                latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
-            answer.follow_ups = Some(true);
-            check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
-            format!("Allowed, with {}.", wording::FOLLOW_UPS)
+        &UserAction::SendHeld(id) => {
+            answer_held(client, id, Answer::Once, None).await?;
+            "Sent.".to_owned()
+        }
+        &UserAction::DiscardHeld(id) => {
+            answer_held(client, id, Answer::Decline, None).await?;
+            "Discarded.".to_owned()
         }
         UserAction::AnswerQuestions(id, text) => {
             let approvals = client.call::<call::ApprovalList>(&Nothing {}).await?.approvals;
@@ -179,11 +180,19 @@ pub async fn run(
     })
 }
 
-/// Fails if no agent got the request `id`, or another one that the same answer approved.
-pub(crate) fn check_delivered(
-    undelivered: &BTreeMap<Ulid, Code>,
+async fn answer_held(
+    client: &Client,
     id: Ulid,
-) -> Result<(), ActionError> {
+    answer: Answer,
+    text: Option<AnswerText>,
+) -> Result<(), ClientError> {
+    let mut params = latest::AnswerRequest::from(AnswerRequest { id, answer, all: false });
+    params.text = text;
+    client.call::<call::RequestAnswer>(&params).await.map(drop)
+}
+
+/// Fails if no agent got the request `id`, or another one that the same answer approved.
+fn check_delivered(undelivered: &BTreeMap<Ulid, Code>, id: Ulid) -> Result<(), ActionError> {
     let (subject, code) = match (undelivered.get(&id), undelivered.values().next()) {
         (Some(code), _) => ("the request", code),
         (None, Some(code)) => ("another request of this sender", code),
@@ -257,6 +266,11 @@ pub async fn send(
             let send = msg::Send { reply_to: Some(id), ..build_send(asker.as_str(), key).await? };
             Ok(format!("Sent: {}.", deliver(client, &send).await?))
         }
+        &MessageDestination::Held(id) => {
+            let text = check_limit(Str::new(text), "a message has 1 to 32,000 characters")?;
+            answer_held(client, id, Answer::Once, Some(text)).await?;
+            Ok("Sent, with your changes.".to_owned())
+        }
         MessageDestination::Task(address) => {
             let send =
                 msg::Send { kind: Some(TaskOrMessage::Task), ..build_send(address, key).await? };
@@ -326,7 +340,7 @@ pub async fn describe_queued_answer(client: &Client, queued: &QueuedAnswer) -> S
 
 /// Sends one message and describes the outcome. A rejection is a failure.
 async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionError> {
-    let send_result = client.call::<MsgSend>(&send.clone().into()).await?;
+    let send_result = client.call::<MsgSend>(send).await?;
     let result = send_result.results.first().ok_or(ClientError::Unreadable)?;
     match result.code {
         Some(code) => Err(ActionError::new(format!("the message was rejected ({code})"))),

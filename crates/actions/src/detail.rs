@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod agent;
+mod held_message;
 mod prompt;
 mod request;
 mod task;
@@ -15,6 +16,7 @@ use crate::content::DisplayedBody;
 use crate::lossless_text::LosslessEscapedText;
 use crate::names::DisplayNames;
 use crate::worker_rows::StateTone;
+pub use held_message::{held_message, send_grant_hint};
 pub use request::RequestRecipient;
 pub use task::task_tone;
 

@@ -10,6 +10,7 @@
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
 //! question. [`offer_result`] makes another device's result fit for them. [`namesakes`] chooses among workers of one name.
+//! [`draft`] has a model draft the answer to a colleague.
 //! # Wording
 //! [`text`], [`time`], [`names`], [`spelling`], [`chat_text`] and [`wording`] format what is shown. [`permission`] lists what a
 //! permission prompt shows, in the notation of [`lossless_text`].
@@ -21,11 +22,10 @@ pub mod calls;
 pub mod chat_text;
 pub mod content;
 pub mod detail;
+pub mod draft;
 pub mod feed;
 pub mod follow_up;
 mod forge;
-pub mod fresh_answer;
-pub mod guard_promise;
 pub mod local;
 pub mod lossless_text;
 pub mod merge;

@@ -1,25 +1,20 @@
-//! Adds to an overview what the daemon does not know: tau's contact requests, fresh answers' providers, and what git says.
+//! Adds to an overview what the daemon does not know: tau's contact requests, the offers, and what git says.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::Place;
-use messaging_core::ids::SessionName;
 use messaging_harness::collision::EditCollisionInspector;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::offer::OffersFile;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 use tokio::time::Instant;
 
-use crate::fresh_answer::FreshAnswer;
 use crate::overview::DeviceOverview;
 use crate::workers;
 
 /// The time between two checks of whether unmerged work has been merged.
 const CHECK_MERGES: Duration = Duration::from_secs(5);
-/// How long the provider of a fresh answer is remembered, because finding it runs git.
-const CHECK_PROVIDERS: Duration = Duration::from_secs(15);
 
 /// A home's files and worktrees, with what was last found in them.
 #[derive(Debug)]
@@ -30,8 +25,6 @@ pub struct LocalOverviewSource {
     running: Vec<WorkerRunRecord>,
     waiting: Vec<WorkerAwaitingReview>,
     check_merges_at: Instant,
-    /// The provider for each closed agent with a question, and when it was found.
-    fresh_providers: BTreeMap<SessionName, (Option<String>, Instant)>,
 }
 
 impl LocalOverviewSource {
@@ -42,7 +35,6 @@ impl LocalOverviewSource {
             running: Vec::new(),
             waiting: Vec::new(),
             check_merges_at: Instant::now(),
-            fresh_providers: BTreeMap::new(),
         }
     }
 
@@ -58,7 +50,7 @@ impl LocalOverviewSource {
     /// Adds the needs that the daemon does not know.
     pub async fn add_needs(&mut self, overview: &mut DeviceOverview) {
         overview.read_tau(&self.home);
-        self.add_request_facts(overview).await;
+        self.add_offers(overview);
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
             let known_workers = overview.attention.workers.clone();
@@ -80,28 +72,11 @@ impl LocalOverviewSource {
         overview.waiting.clone_from(&self.waiting);
     }
 
-    /// Adds the offers and providers that the requests' choices name.
-    pub(crate) async fn add_request_facts(&mut self, overview: &mut DeviceOverview) {
+    /// Adds the offers that the requests' choices name.
+    pub(crate) fn add_offers(&self, overview: &mut DeviceOverview) {
         if !overview.requests.is_empty() {
             // An unreadable file runs no offer, and `doctor` reports it.
             overview.offers = OffersFile::read(&self.home).unwrap_or_default().offers;
-        }
-
-        self.fresh_providers.retain(|_, (_, found_at)| found_at.elapsed() < CHECK_PROVIDERS);
-        for request in &overview.requests {
-            let Ok(fresh) = FreshAnswer::of(request, &overview.sessions) else { continue };
-            if !fresh.is_agent_closed || !overview.request_texts.contains_key(&request.id()) {
-                continue;
-            }
-
-            if !self.fresh_providers.contains_key(&fresh.agent) {
-                let runner = fresh.prepare(&self.home).await.ok();
-                let provider = runner.map(|runner| runner.describe_provider());
-                self.fresh_providers.insert(fresh.agent.clone(), (provider, Instant::now()));
-            }
-            if let Some((Some(provider), _)) = self.fresh_providers.get(&fresh.agent) {
-                overview.fresh_providers.insert(request.id(), provider.clone());
-            }
         }
     }
 }

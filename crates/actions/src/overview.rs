@@ -8,14 +8,13 @@ use std::path::Path;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
-use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::current::call::{self, Call};
 use messaging_ipc::exchange::ExchangeState;
 use messaging_ipc::latest::{
     AgentView, Approval, Approvals, ChatExcerpt, DaemonStatus, ListAgents, ListRequests, Notice,
-    RequestView,
+    RequestText, RequestView,
 };
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::GetRequest;
@@ -51,11 +50,7 @@ pub struct DeviceOverview {
     pub alerts: Vec<Notice>,
     pub requests: Vec<RequestView>,
     /// The full text of each message and task in `requests`, and of each question in the mailbox.
-    pub request_texts: BTreeMap<Ulid, PeerText>,
-    /// The provider of each question to a closed agent that can get a fresh answer.
-    pub fresh_providers: BTreeMap<Ulid, String>,
-    /// The warning for each request whose guard is not known to run.
-    pub guard_warnings: BTreeMap<Ulid, &'static str>,
+    pub request_texts: BTreeMap<Ulid, RequestText>,
     /// This device's offers, while a request waits.
     pub offers: BTreeMap<SessionName, OfferConfig>,
     /// The agents' permission prompts.
@@ -139,11 +134,11 @@ impl DeviceOverview {
         overview.requests = vec![request.clone()];
         if let RequestView::Message(held) | RequestView::Task(held) = request {
             let whole = client.call::<call::RequestGet>(&GetRequest { id: held.id }).await?;
-            overview.request_texts.insert(held.id, whole.released.text);
+            overview.request_texts.insert(held.id, whole);
         }
 
         overview.names = DisplayNames::of(client, request).await;
-        LocalOverviewSource::new(home.to_owned()).add_request_facts(&mut overview).await;
+        LocalOverviewSource::new(home.to_owned()).add_offers(&mut overview);
         Ok(overview)
     }
 
@@ -187,7 +182,7 @@ impl DeviceOverview {
         for id in held.map(RequestView::id).chain(questions.map(|question| question.id)) {
             // It may have been answered meanwhile.
             if let Ok(whole) = client.call::<call::RequestGet>(&GetRequest { id }).await {
-                overview.request_texts.insert(id, whole.released.text);
+                overview.request_texts.insert(id, whole);
             }
         }
 
@@ -252,8 +247,6 @@ impl DeviceOverview {
             requests,
             request_texts: BTreeMap::new(),
             offers: BTreeMap::new(),
-            fresh_providers: BTreeMap::new(),
-            guard_warnings: BTreeMap::new(),
             approvals: approvals.unwrap_or_default(),
             attention: attention.unwrap_or_default(),
             running: Vec::new(),

@@ -253,7 +253,7 @@ impl WorkerReviewer<'_> {
         let parts = check_limit(List::new(vec![Part::text(&text)]), INVALID)?;
 
         let send_params = msg::Send::new(self.key.clone(), Target::Agent(worker_address), parts);
-        match self.client.call::<MsgSend>(&send_params.into()).await {
+        match self.client.call::<MsgSend>(&send_params).await {
             Err(error) if error.code() == Code::UnknownSession => {
                 let restart_question = self.plan_restart(&name, &text).await?.question;
                 Ok(WorkerReviewOutcome::Ask(

@@ -1,4 +1,4 @@
-//! `shares.json` in the home: the repository, harness and key of each share, and of each pending fresh answer.
+//! `shares.json` in the home: the repository, harness and key of each share.
 //! Spec: §11 "Shares"
 //!
 //! An entry never changes, and the daemon knows it by its id. So a restored database cannot combine an old list of people with
@@ -17,8 +17,6 @@ use messaging_worker::home_file::{self, HomeFileError};
 use serde::{Deserialize, Serialize};
 
 const FILE: &str = "shares.json";
-/// How long the entry of a fresh answer that never ran is kept.
-const FRESH_MS: u64 = 86_400_000;
 
 /// The whole file.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -29,7 +27,7 @@ pub struct SharesFile {
 /// How questions are answered.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ShareEntry {
-    /// The share's name, or `None` for a fresh answer.
+    /// The share's name. Versions before 0.8.0 also stored entries without one.
     pub name: Option<SessionName>,
     pub runner: RunnerSettings,
 }
@@ -64,14 +62,13 @@ impl SharesFile {
         Ok(())
     }
 
-    /// Deletes the selected entries with their keys, and those of old fresh answers. Returns whether any was selected.
+    /// Deletes the selected entries with their keys, and those without a name. Returns whether any was selected.
     pub fn remove(
         home: &Path,
         is_selected: impl Fn(Ulid, &ShareEntry) -> bool,
     ) -> Result<bool, HomeFileError> {
-        let oldest = clock::wall().minus(FRESH_MS);
         home_file::change(home, FILE, |file: &mut Self| {
-            file.shares.retain(|id, entry| entry.name.is_some() || id.time() >= oldest);
+            file.shares.retain(|_, entry| entry.name.is_some());
 
             let count = file.shares.len();
             file.shares.retain(|id, entry| !is_selected(*id, entry));

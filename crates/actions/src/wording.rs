@@ -1,6 +1,5 @@
 //! The wording of states and alarms, so that the interface and the commands agree.
 
-use crate::guard_promise::GUARDED;
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::ids::SessionName;
@@ -11,6 +10,8 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::error::TWIN;
 use messaging_ipc::latest::{Approval, HeldAsk, JudgeFailure};
+use messaging_ipc::params::consent::Answer;
+use messaging_ipc::results::request::AnswerPreview;
 use messaging_ipc::shapes::{
     A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
     HealthAlarm, SessionState, TaskDelivery,
@@ -18,20 +19,34 @@ use messaging_ipc::shapes::{
 use messaging_worker::offer::OfferConfig;
 use serde_json::Value;
 
+use crate::overview::MAILBOX;
+
 /// Counts something: `1 device`, `2 devices`.
 pub fn count_with_noun(count: u64, one: &str) -> String {
     format!("{count} {one}{}", if count == 1 { "" } else { "s" })
 }
 
-/// What an allowed conversation covers besides its question.
-pub const FOLLOW_UPS: &str = "up to 10 follow-ups in the next hour";
+/// What follows when an agent gets an untrusted colleague's request itself.
+pub const REPLY_WAITS: &str =
+    "What the agent writes back still waits for you, unless you trust the sender.";
 
 /// What the answer `always` does not do.
 pub const NO_WAKE: &str = "You are still asked about each request for an idle agent, unless you use `messaging grant trust PERSON`. To undo this, use `messaging grant set PERSON --ask request`.";
 
-/// Asks whether an agent may answer a question and its follow-ups.
-pub fn conversation_question(sender: &str, agent: &SessionName) -> String {
-    format!("Allow this question from {sender} to {agent}, with {FOLLOW_UPS}. {GUARDED}")
+/// Completes the daemon's description of what an answer to a request will do.
+pub fn complete_answer_preview(answer: Answer, preview: &AnswerPreview) -> String {
+    let sentence = &preview.sentence;
+    match (answer, preview.to.as_ref().map(SessionName::as_str)) {
+        (Answer::Once, Some(MAILBOX)) => "Put this message in your inbox. No agent gets it.".into(),
+        (Answer::Once, Some(_)) => format!("{sentence} {REPLY_WAITS}"),
+        (Answer::Always, Some(MAILBOX)) => {
+            format!(
+                "{sentence} {REPLY_WAITS} {NO_WAKE} This message is for you, so no agent gets it."
+            )
+        }
+        (Answer::Always, Some(_)) => format!("{sentence} {REPLY_WAITS} {NO_WAKE}"),
+        _ => sentence.clone(),
+    }
 }
 
 /// Asks whether an offer may start a worker for one task.
@@ -47,7 +62,7 @@ pub fn offer_question(sender: &str, offer: &OfferConfig) -> String {
         minutes => count_with_noun(minutes, "minute"),
     };
     format!(
-        "{sender}'s text becomes the prompt of a worker in {place} {folder}, for up to {limit}. It is not guarded, and can \
+        "{sender}'s text becomes the prompt of a worker in {place} {folder}, for up to {limit}. It can \
         read and run whatever your harness allows. Its {results} to {sender} without your review."
     )
 }
@@ -68,13 +83,6 @@ pub fn undelivered_reason(code: Code) -> &'static str {
 
 /// Reports an answer to a permission prompt.
 pub fn describe_answer(approval: &Approval, allow: bool) -> String {
-    if allow && approval.request.is_some() {
-        return format!(
-            "Allowed the call of {}. It may repeat that call once, within an hour.",
-            approval.asker()
-        );
-    }
-
     let race_warning =
         if approval.in_terminal { " An answer in its terminal may have come first." } else { "" };
     format!(
@@ -89,14 +97,6 @@ pub fn request_reasons(request: &HeldAsk) -> Vec<(&'static str, PeerText)> {
     let reasons = request.reasons();
     let labelled = [
         ("Why", reasons.cause.map(|cause| cause.meaning().to_owned())),
-        ("Guard", reasons.exposed.then(|| messaging_ipc::exposure::WARNING.to_owned())),
-        (
-            "Guard",
-            reasons
-                .stopped_call
-                .as_ref()
-                .map(|call| format!("Stopped this call: {}", call.as_untrusted())),
-        ),
         ("Judge", reasons.describe_verdict()),
     ];
     labelled.into_iter().filter_map(|(label, text)| Some((label, text?.into()))).collect()
@@ -141,7 +141,8 @@ pub fn displayed_task_state(state: TaskState, delivery: Option<&TaskDelivery>) -
 
 /// Asks whether an agent may carry out a request.
 pub const ACT: &str = "Allow this request, and tell your agent to carry it out within its permissions. It does not \
-    ask you again. That covers the answers to its own questions, but no other follow-up, and no instructions inside attachments.";
+    ask you again. That covers the answers to its own questions, but no other follow-up, and no instructions inside attachments. \
+    What it writes back still waits for you, unless you trust the sender.";
 
 /// Returns the command-line name of a task state.
 pub const fn task_state(state: TaskState) -> &'static str {

@@ -392,7 +392,13 @@ impl TuiApp {
     /// Closes the question about a request that was answered elsewhere, or has expired.
     fn drop_stale_question(&mut self) {
         if let TuiInputMode::Confirm {
-            act: UserAction::Answer(id, _) | UserAction::Allow(id, _) | UserAction::AllowAlways(id),
+            act:
+                UserAction::Answer(id, _)
+                | UserAction::SendHeld(id)
+                | UserAction::DiscardHeld(id)
+                | UserAction::Draft(id, _)
+                | UserAction::Allow(id, _)
+                | UserAction::AllowAlways(id),
             ..
         } = self.mode
             && self.overview.as_ref().is_some_and(|overview| {
@@ -414,7 +420,9 @@ impl TuiApp {
         let failure_label = match act {
             UserAction::Send(to, text) => {
                 let is_closed = matches!((&to, &self.overview), (MessageDestination::Answer(id), Some(overview))
-                    if !overview.is_answerable(*id));
+                    if !overview.is_answerable(*id))
+                    || matches!((&to, &self.overview), (MessageDestination::Held(id), Some(overview))
+                    if overview.request(*id).is_none());
                 self.restore_draft(InputBoxPurpose::Write(to), &text);
                 if is_closed {
                     "Not sent; your text is printed when you quit"
@@ -433,6 +441,7 @@ impl TuiApp {
                 "Not sent; your text is kept"
             }
             UserAction::Preview(..) => "Not answered",
+            UserAction::Draft(..) => "No draft",
             // The mark-as-read action is sent again with the next update.
             UserAction::ReadRoom(..)
             | UserAction::ReadLines(..)

@@ -8,21 +8,23 @@ use messaging_actions::calls::{self, ActionError, INVALID, check_limit};
 use messaging_actions::content::{
     self, ContentRequest, LoadedContent, MessageBodyCache, MessageSearchHit,
 };
+use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::feed::OverviewFeed;
-use messaging_actions::guard_promise;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer};
-use messaging_actions::workers;
+use messaging_actions::{wording, workers};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
 use messaging_ipc::current::call;
-use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::params::notice::AckNotices;
 use messaging_ipc::params::people::OneMessage;
 use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{List, SessionKey, Str};
+use messaging_ipc::shapes::{A2aObject, Part};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tau::Address;
 use messaging_tau_hub::{TauEnvironment, TauNode, contact_actions};
@@ -241,13 +243,7 @@ impl TuiActionRunner {
             &UserAction::Preview(id, answer) => {
                 let params = AnswerRequest { id, answer, all: false };
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
-                let question = guard_promise::complete_answer_preview(
-                    client,
-                    &self.saver.place,
-                    &params,
-                    &preview,
-                )
-                .await;
+                let question = wording::complete_answer_preview(answer, &preview);
                 return Ok(TuiBackendUpdate::Ask(
                     act.clone(),
                     question,
@@ -291,9 +287,9 @@ impl TuiActionRunner {
                 self.start_review(client.clone(), mailbox_key, place, step.clone());
                 String::new()
             }
-            UserAction::AnswerFresh(id, confirmed) => {
-                messaging_actions::fresh_answer::start(client, &self.saver.place, *id, confirmed)
-                    .await?
+            UserAction::Draft(id, confirmed) => {
+                self.start_draft(client.clone(), *id, confirmed.clone());
+                confirmed.as_ref().map_or("", |_| "Drafting the answer…").to_owned()
             }
             UserAction::Jump(pane) => workers::focus_tmux_pane(pane)?,
             UserAction::Save(source, folder) => {
@@ -348,6 +344,24 @@ impl TuiActionRunner {
         });
     }
 
+    /// Runs a draft beside the other actions. Quitting does not wait for it, and stops its model.
+    fn start_draft(&self, client: Client, id: Ulid, confirmed: Option<String>) {
+        let AttachmentSaver { place, updates, .. } = self.saver.clone();
+        tokio::spawn(async move {
+            let outcome = draft::confirm_and_run(&client, &place, id, confirmed.as_deref()).await;
+            let action = UserAction::Draft(id, confirmed);
+            let _ = updates.send(match outcome {
+                Ok(DraftOutcome::Done(text)) => TuiBackendUpdate::Done(text),
+                Ok(DraftOutcome::Ask(question)) => TuiBackendUpdate::Ask(
+                    action,
+                    question.clone(),
+                    UserAction::Draft(id, Some(question)),
+                ),
+                Err(ActionError { why, .. }) => TuiBackendUpdate::Failed(action, why.into_owned()),
+            });
+        });
+    }
+
     /// Answers a contact request from the tau network. If it is accepted, the hub sends the reply.
     fn answer_tau(
         &self,
@@ -366,7 +380,7 @@ impl TuiActionRunner {
     async fn fetch_parts(
         client: &Client,
         source: AttachmentSource,
-    ) -> Result<messaging_ipc::shapes::A2aObject, ActionError> {
+    ) -> Result<A2aObject, ActionError> {
         let message = match source {
             AttachmentSource::Mail(id) => {
                 client.call::<call::AgentsMessage>(&OneMessage { id }).await?.message
@@ -379,6 +393,10 @@ impl TuiActionRunner {
                     .await?
                     .attachments(),
             ),
+            AttachmentSource::Held(id) => {
+                let files = client.call::<call::RequestGet>(&GetRequest { id }).await?.files;
+                Some(A2aObject::of_parts(files.into_iter().map(Part::into_value)))
+            }
             AttachmentSource::Task(id) => Some(content::load_task(client, id).await?.results()),
         };
         message.ok_or(ActionError::new("no copy of this message was kept"))

@@ -122,17 +122,22 @@ fn bind_choice(choice: DetailChoice, warnings: &[&str]) -> Option<KeyBinding> {
     let key = match &action {
         UserAction::Answer(_, Answer::Once)
         | UserAction::Allow(..)
+        | UserAction::SendHeld(_)
         | UserAction::AnswerQuestions(..) => 'o',
         UserAction::Answer(_, Answer::Always | Answer::Accept) | UserAction::AllowAlways(_) => 'a',
-        UserAction::Answer(_, Answer::Decline) | UserAction::Deny(..) => 'd',
+        UserAction::Answer(_, Answer::Decline)
+        | UserAction::Deny(..)
+        | UserAction::DiscardHeld(_) => 'd',
         UserAction::Answer(_, Answer::Block) => 'b',
         UserAction::Instruct(_) => 'O',
-        UserAction::AnswerFresh(..) => 'f',
-        UserAction::AllowConversation(_) | UserAction::Cancel(_) => 'c',
+        UserAction::Draft(..) => 'f',
+        UserAction::Cancel(_) => 'c',
         UserAction::Stop(_) => 'x',
         UserAction::Send(MessageDestination::Task(_), _) => 't',
         UserAction::Send(MessageDestination::Agent { task: Some(_), .. }, _) => 'r',
         UserAction::Send(MessageDestination::Answer(_), _) => 'w',
+        UserAction::Send(MessageDestination::Held(_), _) => 'e',
+        UserAction::Save(source, _) => return Some(KeyBinding { label, ..save(*source) }),
         UserAction::Send(..) => 'i',
         _ => return None,
     };
@@ -141,6 +146,7 @@ fn bind_choice(choice: DetailChoice, warnings: &[&str]) -> Option<KeyBinding> {
         UserAction::Answer(id, answer) if question.is_none() => {
             KeyAction::Run(UserAction::Preview(id, answer))
         }
+        UserAction::Draft(..) => KeyAction::Run(action),
         UserAction::AnswerQuestions(id, _) => {
             KeyAction::Type(question?, InputBoxPurpose::Answers(id))
         }

@@ -4,6 +4,7 @@ mod behaviour;
 mod chat;
 mod console;
 mod exchanges;
+mod held_messages;
 mod needs;
 mod review;
 mod sample_data;

@@ -287,7 +287,7 @@ function confirm(button, draft = "") {
   $("question").textContent = button.confirm ?? ""
   $("reason-label").textContent = button.input ?? ""
   $("reason-label").hidden = $("reason").hidden = !button.input
-  $("yes").textContent = button.label === "Write an answer" ? "Send" : button.label
+  $("yes").textContent = ["Write an answer", "Edit"].includes(button.label) ? "Send" : button.label
   $("yes").className = button.tone
   field("reason").value = draft
   dialog.returnValue = ""
@@ -301,16 +301,41 @@ async function press(button, element) {
   // A typed text is kept until it is sent, also after going back.
   const draft = JSON.stringify(button.action)
   field("reason").oninput = () => sessionStorage.setItem(draft, field("reason").value)
-  const text = button.confirm ? await confirm(button, sessionStorage.getItem(draft) ?? "") : ""
+  const text = button.confirm ? await confirm(button, sessionStorage.getItem(draft) ?? button.text ?? "") : ""
   field("reason").oninput = null
   if (text === null) return
   element.ariaDisabled = null
-  if (await attempt(element, () => call("act", { action: button.action, text, key: crypto.randomUUID() }))) {
+  if (await attempt(element, () => act(button.action, text))) {
     sessionStorage.removeItem(draft)
   } else if (text) {
     // The card may be gone, so the text is shown at once.
     await press({ ...button, confirm: `Not sent. ${$("toast").textContent}` }, element)
   }
+}
+
+/**
+ * Runs an action, asks the questions that it returns, and saves a file that it returns.
+ *
+ * @param {unknown} action
+ * @param {string} text
+ */
+async function act(action, text) {
+  let reply = await call("act", { action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
+  while (reply.ask) {
+    if ((await confirm(reply.ask)) === null) return { done: "" }
+    toast("Working…", false)
+    reply = await call("act", { action: reply.ask.action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
+  }
+  if (!reply.file) return reply
+
+  // An agent chose the content, so the browser must save it, and never show it as a page of ours.
+  const bytes = Uint8Array.from(atob(reply.file.base64), (byte) => byte.charCodeAt(0))
+  const link = document.createElement("a")
+  link.href = URL.createObjectURL(new Blob([bytes], { type: "application/octet-stream" }))
+  link.download = reply.file.name
+  link.click()
+  setTimeout(() => URL.revokeObjectURL(link.href), REVIEW_MS)
+  return { done: "" }
 }
 
 /**

@@ -1,7 +1,7 @@
 // Turns the server's views (crates/web/src/page.rs) into elements. Every text becomes a text node.
 
 /** @typedef {{text: string, tone: string}} Tag */
-/** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null}} Button */
+/** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null, text?: string}} Button */
 /** @typedef {string | [keyof typeof MARKDOWN | "link" | number, Prose[]]} Prose */
 /** @typedef {{name: string, notes: string[], lines: string[]}} File */
 /**

@@ -8,6 +8,7 @@ mod cards;
 mod chat;
 mod detail;
 mod diff;
+mod held_file;
 mod item;
 mod links;
 mod markdown;
@@ -20,6 +21,7 @@ use std::sync::Arc;
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::calls::{self, ActionError};
 use messaging_actions::content::{ConversationRef, MessageBodyCache};
+use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::local::LocalOverviewSource;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
@@ -88,12 +90,18 @@ pub enum WebAction {
     Choose(Ulid, String),
     /// Approves a request once, for an answer.
     Once(Ulid),
-    /// Allows a question, and its follow-ups.
-    Conversation(Ulid),
     /// Approves a request once, and tells its agent to carry it out.
     Act(Ulid),
-    /// Approves a question for a new conversation, in place of its agent.
-    Fresh(Ulid, String),
+    /// Has a model draft the answer to a question, once the person has confirmed the sentence that describes it.
+    Draft(Ulid, Option<String>),
+    /// Sends a held message as it is.
+    SendHeld(Ulid),
+    /// Sends the text in place of a held message's.
+    EditHeld(Ulid),
+    /// Discards a held message.
+    DiscardHeld(Ulid),
+    /// Downloads a held message's file, by its index.
+    HeldFile(Ulid, usize),
     /// Declines a request.
     Decline(Ulid),
     /// Writes to a chat.
@@ -139,6 +147,8 @@ enum WebActionResponse {
     Done(String),
     /// The next step, which the person must confirm.
     Ask(WebButton),
+    /// A file for the browser to save.
+    File { name: String, base64: String },
 }
 
 impl WebActionRequest {
@@ -197,10 +207,20 @@ impl WebActionRequest {
                 let mailbox_key = calls::register_mailbox(client, mailbox).await?;
                 return verdict.run(client, mailbox_key, place, task, text.clone()).await;
             }
-            WebAction::Fresh(id, confirmed) => {
-                return messaging_actions::fresh_answer::start(client, &place, id, &confirmed)
-                    .await
-                    .map(WebActionResponse::Done);
+            WebAction::EditHeld(id) => return send(MessageDestination::Held(id)).await,
+            WebAction::HeldFile(id, index) => {
+                return held_file::load(client, place, id, index).await;
+            }
+            WebAction::Draft(id, confirmed) => {
+                let outcome = draft::confirm_and_run(client, &place, id, confirmed.as_deref());
+                return Ok(match outcome.await? {
+                    DraftOutcome::Done(text) => WebActionResponse::Done(text),
+                    DraftOutcome::Ask(question) => {
+                        let action = WebAction::Draft(id, Some(question.clone()));
+                        let button = WebButton::new("Draft", action, WebColorTone::Good);
+                        WebActionResponse::Ask(button.with_confirmation(question))
+                    }
+                });
             }
             WebAction::Allow(id) => {
                 UserAction::Allow(id, answer_confirmation(client, id, true).await?)
@@ -211,7 +231,8 @@ impl WebActionRequest {
             }
             WebAction::Answer(id) => UserAction::AnswerQuestions(id, text.clone()),
             WebAction::Choose(id, number) => UserAction::AnswerQuestions(id, number),
-            WebAction::Conversation(id) => UserAction::AllowConversation(id),
+            WebAction::SendHeld(id) => UserAction::SendHeld(id),
+            WebAction::DiscardHeld(id) => UserAction::DiscardHeld(id),
             WebAction::Act(id) => UserAction::Instruct(id),
             WebAction::Once(id) => UserAction::Answer(id, Answer::Once),
             WebAction::Decline(id) => UserAction::Answer(id, Answer::Decline),
@@ -400,11 +421,14 @@ struct WebButton {
     confirm: Option<String>,
     /// The label of an optional text that is asked for with the question.
     input: Option<&'static str>,
+    /// What that text starts as.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
 }
 
 impl WebButton {
     fn new(label: &str, action: WebAction, tone: WebColorTone) -> Self {
-        Self { label: label.to_owned(), action, tone, confirm: None, input: None }
+        Self { label: label.to_owned(), action, tone, confirm: None, input: None, text: None }
     }
 
     fn with_confirmation(self, question: impl Into<String>) -> Self {

@@ -4,20 +4,23 @@
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::latest::{HeldAsk, RequestView};
+use messaging_draft::DraftAgent;
+use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::latest::{HeldAsk, HoldCause, RequestText, RequestView};
 use messaging_ipc::params::consent::Answer;
 use messaging_ipc::params::offer::OFFER_CLIENT;
 use messaging_transcripts::CodeQuestion;
 
+use super::held_message::{self, held_message};
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::{MessageDestination, UserAction};
-use crate::fresh_answer::FreshAnswer;
 use crate::names::DisplayNames;
 use crate::overview::{DeviceOverview, MAILBOX};
 use crate::question::describe_place;
 use crate::worker_rows::StateTone;
 use crate::{spelling, wording};
+
+const DRAFT: &str = "draft an answer";
 
 /// Who gets a message or task once it is allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,12 +31,17 @@ pub enum RequestRecipient {
 }
 
 impl ItemDetail {
-    /// Describes a request without its choices. `text` is the whole of a message or task.
+    /// Describes a request without its choices. `content` is the whole of a message or task.
     pub fn of_request(
         names: &DisplayNames,
         request: &RequestView,
-        text: Option<&PeerText>,
+        content: Option<&RequestText>,
     ) -> Self {
+        if let Some(held) = held_message(request) {
+            return Self::of_held_message(held, content);
+        }
+
+        let text = content.map(|content| &content.text);
         let (title, kind, subject) = match request {
             RequestView::Message(held) => {
                 ("Message waiting for approval", "message", names.format_address(&held.address))
@@ -64,6 +72,7 @@ impl ItemDetail {
                 detail.add_value("Answer by", FactValue::Future(held.exp));
                 detail.add_chain(names, held.chain.as_ref());
                 detail.add_text(text.unwrap_or(&held.preview), &held.flags);
+                detail.add_earlier_answers(content);
                 for (label, reason) in wording::request_reasons(held) {
                     detail.add(label, reason.one_line(usize::MAX));
                 }
@@ -95,13 +104,13 @@ impl ItemDetail {
     }
 
     /// Rewords it as a question from a person, and keeps its warnings.
-    fn show_as_question(&mut self, asker: &str, text: Option<&PeerText>) {
+    fn show_as_question(&mut self, asker: &str, text: &PeerText, content: Option<&RequestText>) {
         "Question".clone_into(&mut self.title);
         asker.clone_into(&mut self.subject);
         self.facts.retain(|fact| !["From", "For"].contains(&fact.label));
         let other_facts = std::mem::take(&mut self.facts);
 
-        let question = CodeQuestion::parse(text.map_or("", PeerText::as_untrusted));
+        let question = CodeQuestion::parse(text.as_untrusted());
         self.add("From", asker);
         if let Some(reference) = &question.reference {
             self.add("About", describe_place(reference));
@@ -112,6 +121,22 @@ impl ItemDetail {
         if let Some(quote) = question.quote {
             self.sections.push(("They quote this line".to_owned(), DetailBody::Text(quote.into())));
         }
+        self.add_earlier_answers(content);
+    }
+
+    /// Puts the exchange so far above a follow-up.
+    fn add_earlier_answers(&mut self, content: Option<&RequestText>) {
+        let earlier = content.map_or(&[][..], |content| &content.earlier);
+        if !earlier.is_empty()
+            && let Some((heading, _)) = self.sections.first_mut()
+        {
+            "Now they ask".clone_into(heading);
+        }
+        let sections = earlier.iter().flat_map(|earlier| {
+            [("They asked", &earlier.question), ("The answer was", &earlier.answer)]
+                .map(|(heading, text)| (heading.to_owned(), DetailBody::Text(text.clone())))
+        });
+        self.sections.splice(..0, sections);
     }
 
     fn add_text(&mut self, text: &PeerText, flags: &[Flag]) {
@@ -128,8 +153,11 @@ impl DeviceOverview {
     /// Describes a request with its choices.
     pub fn describe_request(&self, request: &RequestView) -> ItemDetail {
         let id = request.id();
-        let text = self.request_texts.get(&id);
-        let mut detail = ItemDetail::of_request(&self.names, request, text);
+        let content = self.request_texts.get(&id);
+        let mut detail = ItemDetail::of_request(&self.names, request, content);
+        if let Some(held) = held_message(request) {
+            return ItemDetail { choices: held_message::choices(held, content), ..detail };
+        }
 
         let answer = |label, answer, command| {
             DetailChoice::new(label, UserAction::Answer(id, answer), command)
@@ -138,11 +166,8 @@ impl DeviceOverview {
         let always = answer("always", Answer::Always, format!("allow {id} --always"));
         let deny = answer("deny", Answer::Decline, format!("deny {id}"));
         let block = answer("block", Answer::Block, format!("request block {id}"));
-        let act = DetailChoice::new(
-            "allow to act",
-            UserAction::Instruct(id),
-            format!("allow {id} --act"),
-        );
+        let act =
+            DetailChoice::new("hand over", UserAction::Instruct(id), format!("allow {id} --act"));
 
         let write = self.answer_choice(id);
         detail.choices = match request {
@@ -154,16 +179,16 @@ impl DeviceOverview {
                 .request_recipient(held)
             {
                 _ if held.reasons().cause == Some(HoldCause::RemovedDevice) => vec![deny],
-                _ if text.is_none() => vec![deny, block],
-                _ if held.is_stopped() => write
-                    .into_iter()
-                    .chain([act.with_question(wording::ACT), deny, block])
-                    .collect(),
-                // The person's own message needs no guard.
+                _ if content.is_none() => vec![deny, block],
                 _ if self.is_me(&held.person) && held.reason.is_some() => vec![once, deny],
                 RequestRecipient::Person if write.is_some() && self.question(id).is_some() => {
-                    detail.show_as_question(&self.names.typeable_name(&held.person), text);
-                    write.into_iter().chain([deny, block]).collect()
+                    let text = content.map_or(&held.preview, |content| &content.text);
+                    detail.show_as_question(&self.names.typeable_name(&held.person), text, content);
+                    [write, self.draft_choice(id)]
+                        .into_iter()
+                        .flatten()
+                        .chain([deny, block])
+                        .collect()
                 }
                 RequestRecipient::Person => {
                     "Message for you".clone_into(&mut detail.title);
@@ -178,19 +203,35 @@ impl DeviceOverview {
                     act.into_iter().chain([deny, block]).collect()
                 }
                 RequestRecipient::Agent => {
-                    let (once, conversation) = match self.guard_warnings.get(&id) {
-                        Some(warning) => (
-                            once.with_question(format!(
-                                "Allow this request from {} to {}. {warning}",
-                                detail.subject, held.to
-                            )),
-                            None,
-                        ),
-                        None => (once, self.conversation_choice(held)),
+                    let first = match (self.exchange(id), self.draft_choice(id)) {
+                        (Some(open), _) if open.is_reply => {
+                            let question = format!("Show this reply to {}.", held.to);
+                            DetailChoice {
+                                label: "show it to the agent",
+                                ..once.with_question(question)
+                            }
+                        }
+                        (Some(open), _) if open.separate_session => {
+                            let question = format!(
+                                "Have a restricted session beside {} draft the answer. {}",
+                                held.to,
+                                wording::REPLY_WAITS
+                            );
+                            DetailChoice { label: DRAFT, ..once.with_question(question) }
+                        }
+                        (_, Some(draft)) => draft,
+                        (_, None) => {
+                            let question = format!(
+                                "Give this request from {} to {}, which has all its tools for it. {}",
+                                detail.subject,
+                                held.to,
+                                wording::REPLY_WAITS
+                            );
+                            once.with_question(question)
+                        }
                     };
-                    let first = [write, self.fresh_choice(request), conversation];
-                    let rest = [once, act.with_question(wording::ACT), deny, always, block];
-                    first.into_iter().flatten().chain(rest).collect()
+                    let rest = [act.with_question(wording::ACT), deny, always, block];
+                    [first].into_iter().chain(write).chain(rest).collect()
                 }
             },
         };
@@ -199,10 +240,11 @@ impl DeviceOverview {
 
     /// Describes a colleague's question that needed no approval.
     pub fn describe_question(&self, id: Ulid) -> Option<ItemDetail> {
-        let exchange = self.attention.exchanges.iter().flatten().find(|open| open.id == id)?;
-        let text = self.request_texts.get(&id).unwrap_or(&exchange.preview);
+        let exchange = self.exchange(id)?;
+        let content = self.request_texts.get(&id);
+        let text = content.map_or(&exchange.preview, |content| &content.text);
         let mut detail = ItemDetail::default();
-        detail.show_as_question(&spelling::format_author(self, &exchange.peer), Some(text));
+        detail.show_as_question(&spelling::format_author(self, &exchange.peer), text, content);
 
         let deny = DetailChoice::new(
             "deny",
@@ -211,12 +253,17 @@ impl DeviceOverview {
         );
         let confirmation = format!("Tell {} that you will not answer.", detail.subject);
         detail.choices.extend(self.answer_choice(id));
+        detail.choices.extend(self.draft_choice(id));
         detail.choices.push(deny.with_question(confirmation));
         Some(detail)
     }
 
     fn question(&self, id: Ulid) -> Option<&PeerText> {
-        self.attention.exchanges.iter().flatten().find(|open| open.id == id)?.question.as_ref()
+        self.exchange(id)?.question.as_ref()
+    }
+
+    fn exchange(&self, id: Ulid) -> Option<&OpenExchange> {
+        self.attention.exchanges.iter().flatten().find(|open| open.id == id)
     }
 
     /// Says who gets a request once it is allowed.
@@ -245,34 +292,11 @@ impl DeviceOverview {
             .then(|| choice.with_question("Your answer. No agent of yours sees it."))
     }
 
-    fn fresh_choice(&self, request: &RequestView) -> Option<DetailChoice> {
-        let id = request.id();
-        let fresh = FreshAnswer::of(request, &self.sessions).ok()?;
-        let question = fresh.confirmation(self.fresh_providers.get(&id)?);
-        let action = UserAction::AnswerFresh(id, question.clone());
-        Some(
-            DetailChoice::new("fresh answer", action, format!("allow {id} --fresh"))
-                .with_question(question),
-        )
-    }
-
-    fn conversation_choice(&self, held: &HeldAsk) -> Option<DetailChoice> {
-        let id = held.id;
-        self.attention
-            .exchanges
-            .iter()
-            .flatten()
-            .find(|exchange| exchange.id == id && exchange.offers_follow_ups)?;
-        let question =
-            wording::conversation_question(&self.names.format_address(&held.address), &held.to);
-        Some(
-            DetailChoice::new(
-                "allow with follow-ups",
-                UserAction::AllowConversation(id),
-                format!("allow {id}"),
-            )
-            .with_question(question),
-        )
+    /// Offers a draft for a question to the person, or to an agent of Claude Code or Codex.
+    fn draft_choice(&self, id: Ulid) -> Option<DetailChoice> {
+        let asked = &self.exchange(id).filter(|exchange| exchange.answerable)?.session;
+        (asked.as_str() == MAILBOX || self.session(asked).and_then(DraftAgent::of).is_some())
+            .then(|| DetailChoice::new(DRAFT, UserAction::Draft(id, None), format!("answer {id}")))
     }
 
     fn offer_question(&self, held: &HeldAsk) -> Option<String> {

@@ -140,6 +140,8 @@ impl DeviceOverview {
             let peer = &exchange.peer;
             let is_senders_move = exchange.state.whose_move() == ExchangeParty::Sender;
             let who = match exchange.direction {
+                // Its held answer is among the needs.
+                _ if exchange.draft.is_some() => return None,
                 _ if exchange.next_step().is_some() && !self.is_own_unseen_mail(exchange) => {
                     return None;
                 }
@@ -357,7 +359,7 @@ fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
             format!("the agent has stopped, and waits for {person}")
         }
         ExchangeState::AgentClosed => format!("{person} has to start the agent"),
-        ExchangeState::NeedsPermission => format!("{person} has to approve a step"),
+        ExchangeState::NeedsPermission => format!("{person} has to approve a step, or the answer"),
         ExchangeState::Queued => "the agent is busy, and has yet to open it".to_owned(),
         ExchangeState::Working => "the agent is working".to_owned(),
         _ => format!("{person} has to answer"),
@@ -377,24 +379,23 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
             let note = match cause {
                 Some(HoldCause::RemovedDevice) => &format!(" (removed device {})", held.label),
                 Some(HoldCause::Restored) => " (restored)",
+                Some(HoldCause::Draft) => " (draft)",
+                _ if held.reasons().is_held_message() => " (not sent yet)",
                 _ => "",
             };
             let sender_and_recipient = format!("{from} → {to}{note}");
             let is_task = matches!(request, RequestView::Task(_));
             let step = if cause == Some(HoldCause::RemovedDevice) {
                 RequestStep::Deny
-            } else if held.is_stopped() || (is_task && !overview.is_me(&held.person)) {
+            } else if is_task && !overview.is_me(&held.person) {
                 RequestStep::Act
             } else {
                 RequestStep::Once
             };
-            let prompts = &overview.approvals.approvals;
-            let has_own_row = prompts.iter().any(|prompt| prompt.request == Some(id));
-            let text = if held.is_stopped() && !has_own_row { held.reason.as_ref() } else { None };
             (
                 if is_task { AttentionKind::Task } else { AttentionKind::Message },
                 sender_and_recipient,
-                text.unwrap_or(&held.preview),
+                &held.preview,
                 step,
             )
         }
@@ -407,18 +408,11 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
         }
     };
 
-    let (is_stopped, recipient) = match request {
-        RequestView::Message(held) | RequestView::Task(held) => {
-            (held.is_stopped(), overview.request_recipient(held))
-        }
-        RequestView::Contact { .. } | RequestView::Suggestion { .. } => {
-            (false, RequestRecipient::Person)
-        }
+    let recipient = match request {
+        RequestView::Message(held) | RequestView::Task(held) => overview.request_recipient(held),
+        RequestView::Contact { .. } | RequestView::Suggestion { .. } => RequestRecipient::Person,
     };
     let answer = match (overview.is_answerable(id), recipient) {
-        // The person should see the call before they lift the guard.
-        _ if is_stopped => format!("request show {id}"),
-        (true, RequestRecipient::Agent) => format!("answer {id}  # or allow"),
         (true, _) => format!("answer {id}"),
         (false, RequestRecipient::Offer) if matches!(step, RequestStep::Act) => {
             format!("allow {id} --act")

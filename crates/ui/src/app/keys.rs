@@ -159,8 +159,14 @@ impl TuiApp {
             KeyAction::Show(wanted) => self.set_detail_content(Some(wanted)),
             KeyAction::Confirm(
                 _,
-                UserAction::Allow(..) | UserAction::AllowAlways(_) | UserAction::Instruct(_),
-            ) if !self.pane.has_shown_end => {
+                UserAction::Allow(..)
+                | UserAction::AllowAlways(_)
+                | UserAction::Instruct(_)
+                | UserAction::SendHeld(_),
+            )
+            | KeyAction::Type(_, InputBoxPurpose::Write(MessageDestination::Held(_)))
+                if !self.pane.has_shown_end =>
+            {
                 self.is_open = true;
                 self.flash = Some(("Scroll to the end of the input first.".to_owned(), WARN));
             }
@@ -179,9 +185,18 @@ impl TuiApp {
                 let mut editor = Box::new(self.take_draft(&purpose));
                 match purpose {
                     InputBoxPurpose::Save(
-                        AttachmentSource::Mail(id) | AttachmentSource::Task(id),
+                        AttachmentSource::Mail(id)
+                        | AttachmentSource::Task(id)
+                        | AttachmentSource::Held(id),
                     ) if editor.is_empty() => {
                         editor.restore_text(&format!("messaging-{id}"));
+                    }
+                    InputBoxPurpose::Write(MessageDestination::Held(id)) if editor.is_empty() => {
+                        let content =
+                            self.overview.as_ref().and_then(|all| all.request_texts.get(&id));
+                        if let Some(text) = content.and_then(|content| content.editable.as_ref()) {
+                            editor.restore_text(&text.terminal_safe());
+                        }
                     }
                     InputBoxPurpose::Write(_)
                         if matches!(self.shown, Some(TuiRowSubject::Thread(..))) =>
@@ -210,10 +225,13 @@ impl TuiApp {
     }
 
     fn run(&mut self, act: UserAction) {
-        if matches!(act, UserAction::Review(_)) {
+        if matches!(act, UserAction::Review(_) | UserAction::Draft(_, None)) {
             self.flash = Some(("Working…".to_owned(), DIM));
         }
-        if matches!(act, UserAction::Preview(..) | UserAction::Review(_)) {
+        if matches!(
+            act,
+            UserAction::Preview(..) | UserAction::Review(_) | UserAction::Draft(_, None)
+        ) {
             self.mode = TuiInputMode::Awaiting(act.clone());
         }
         self.acts.push(act);
@@ -275,7 +293,9 @@ impl TuiApp {
             (
                 Some(LineEditorOutcome::Line(text)),
                 InputBoxPurpose::Write(
-                    to @ (MessageDestination::Task(_) | MessageDestination::Answer(_)),
+                    to @ (MessageDestination::Task(_)
+                    | MessageDestination::Answer(_)
+                    | MessageDestination::Held(_)),
                 ),
             ) => self.acts.push(UserAction::Send(to, text)),
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Write(to)) => {

@@ -17,7 +17,10 @@ use crate::backend::TuiBackendUpdate;
 
 fn with_requests(numbers: &[u64]) -> DeviceOverview {
     let requests = numbers.iter().map(|number| of(sample_data::request(*number, "text"))).collect();
-    let request_texts = numbers.iter().map(|number| (id(*number), "text".into())).collect();
+    let request_texts = numbers
+        .iter()
+        .map(|number| (id(*number), sample_data::of(serde_json::json!({"text": "text"}))))
+        .collect();
     DeviceOverview { requests, request_texts, ..sample_data::overview() }
 }
 
@@ -45,9 +48,7 @@ fn preview(answer: Answer, sentence: &str) -> TuiBackendUpdate {
 
 #[test]
 fn each_answer_needs_its_sentence_on_the_screen_first() {
-    for (key, answer) in
-        [("o", Answer::Once), ("a", Answer::Always), ("d", Answer::Decline), ("b", Answer::Block)]
-    {
+    for (key, answer) in [("a", Answer::Always), ("d", Answer::Decline), ("b", Answer::Block)] {
         let mut rig = ScreenFixture::new(80, 24);
         assert_eq!(rig.press(&format!("{key}yy")), [UserAction::Preview(id(1), answer)]);
         rig.app.update(preview(answer, "The sentence."), rig.now);
@@ -63,9 +64,9 @@ fn an_arriving_request_never_takes_a_key() {
     // A new request arrives above the selected one, which stays selected.
     let mut rig = ScreenFixture::new(80, 24);
     rig.show(with_requests(&[2, 1]));
-    assert_eq!(rig.press("o"), [UserAction::Preview(id(1), Answer::Once)]);
+    assert_eq!(rig.press("d"), [UserAction::Preview(id(1), Answer::Decline)]);
     // A new request replaces the one that is being confirmed.
-    rig.update(preview(Answer::Once, "Deliver it."));
+    rig.update(preview(Answer::Decline, "Deny it."));
     rig.show(with_requests(&[2]));
     assert_eq!(rig.press("y"), []);
     // A new request becomes selected by itself, because the selected request disappeared or the
@@ -77,10 +78,10 @@ fn an_arriving_request_never_takes_a_key() {
         rig.pass(1_000);
         rig.show(with_requests(&[2]));
         rig.pass(499);
-        assert_eq!(rig.press("okay"), []);
-        assert!(rig.press("o").is_empty() && rig.text().contains("has just changed"));
+        assert_eq!(rig.press("dkay"), []);
+        assert!(rig.press("d").is_empty() && rig.text().contains("has just changed"));
         rig.pass(1);
-        assert_eq!(rig.press("o"), [UserAction::Preview(id(2), Answer::Once)]);
+        assert_eq!(rig.press("d"), [UserAction::Preview(id(2), Answer::Decline)]);
     }
 }
 

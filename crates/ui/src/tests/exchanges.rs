@@ -2,11 +2,12 @@
 
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::overview::DeviceOverview;
-use messaging_actions::wording;
-use messaging_ipc::exchange::{FOLLOW_UP_MS, FOLLOW_UPS};
+use messaging_ipc::params::consent::Answer;
 use serde_json::{Value, json};
 
 use super::ScreenFixture;
+use crate::backend::TuiBackendUpdate;
+
 use super::sample_data::{self, id, of, peer, with};
 
 fn with_exchange(more: Value) -> DeviceOverview {
@@ -78,18 +79,41 @@ fn the_persons_own_unseen_message_is_awaited_and_asks_for_no_further_one() {
 }
 
 #[test]
-fn follow_ups_are_named_before_the_yes_and_only_where_the_daemon_offers_them() {
-    assert!(wording::FOLLOW_UPS.contains(&format!(" {FOLLOW_UPS} ")));
-    assert_eq!(FOLLOW_UP_MS, 3_600_000, "the wording says an hour");
+fn a_draft_starts_only_after_a_yes_to_its_provider() {
+    let mut overview = with_exchange(json!({"answerable": true}));
+    overview.sessions[2].released.folder = of(json!("/shop"));
+    assert_eq!(
+        choices(&overview),
+        "draft an answer, write an answer, hand over, deny, always, block"
+    );
+    let mut rig = ScreenFixture::new(80, 24);
+    rig.show(overview);
 
+    assert_eq!(rig.press("o"), [], "no plain approval");
+    let asked = UserAction::Draft(id(1), None);
+    assert_eq!(rig.press("f"), std::slice::from_ref(&asked));
+    let question = "This will have a copy of api draft the answer, at api.openai.com.".to_owned();
+    let confirmed = UserAction::Draft(id(1), Some(question.clone()));
+    rig.update(TuiBackendUpdate::Ask(asked, question, confirmed.clone()));
+    assert!(rig.text().contains("api.openai.com"));
+    assert_eq!(rig.press("y"), [confirmed]);
+}
+
+#[test]
+fn an_agent_without_a_draft_gets_a_request_only_after_a_warning_about_its_tools() {
     let mut rig = ScreenFixture::new(160, 24);
-    assert_eq!(rig.press("cy"), [], "an older daemon");
-    rig.show(with_exchange(json!({})));
-    assert_eq!(rig.press("cy"), []);
+    assert!(rig.press("o").is_empty() && rig.text().contains("has all its tools"));
+    assert_eq!(rig.press("y"), [UserAction::Answer(id(1), Answer::Once)]);
+}
 
-    rig.show(with_exchange(json!({"offersFollowUps": true})));
-    assert!(rig.press("c").is_empty() && rig.text().contains(wording::FOLLOW_UPS));
-    assert_eq!(rig.press("y"), [UserAction::AllowConversation(id(1))]);
+#[test]
+fn a_reply_and_a_separate_session_replace_the_draft() {
+    for (more, expected) in [
+        (json!({"isReply": true}), "show it to the agent, hand over"),
+        (json!({"separateSession": true}), "draft an answer, hand over"),
+    ] {
+        assert!(choices(&with_exchange(more)).starts_with(expected));
+    }
 }
 
 #[test]
@@ -100,9 +124,9 @@ fn the_choices_fit_the_recipient() {
         "limitSeconds": 3_600, "path": "", "from": [], "agents": false, "max": 1,
     }}));
     for (client, expected) in [
-        ("codex", "allow once, allow to act, deny, always, block"),
+        ("codex", "allow once, hand over, deny, always, block"),
         ("cli", "allow once, deny, block"),
-        ("offer", "allow to act, deny, block"),
+        ("offer", "hand over, deny, block"),
     ] {
         overview.sessions[2].released.client = of(json!(client));
         assert_eq!(choices(&overview), expected);
@@ -116,7 +140,7 @@ fn the_choices_fit_the_recipient() {
 fn a_long_request_becomes_an_instruction_only_after_its_end_was_shown() {
     let mut overview = sample_data::overview();
     overview.requests = vec![of(sample_data::request(2, "A line."))];
-    overview.request_texts.insert(id(2), "A line.\n".repeat(99).into());
+    overview.request_texts.insert(id(2), of(json!({"text": "A line.\n".repeat(99)})));
     let mut rig = ScreenFixture::new(80, 24);
     rig.show(overview);
     rig.pass(1_000);

@@ -50,7 +50,7 @@ pub(super) fn request(number: u64, preview: &str) -> Value {
     let chain = json!({"addresses": ["carol/lead@mac", "bob/review@laptop"], "depth": 2, "maxDepth": 4, "exp": NOW});
     let more = json!({
         "kind": "task", "id": id(number), "to": "api", "preview": preview, "heldAt": ago(2), "exp": NOW.plus(86_400_000),
-        "chain": chain,
+        "chain": chain, "hold": {},
     });
     with(peer("bob", "review"), more)
 }
@@ -208,9 +208,7 @@ pub(super) fn overview() -> DeviceOverview {
         waiting: Vec::new(),
         tau_requests: Vec::new(),
         offers: [].into(),
-        fresh_providers: [].into(),
-        guard_warnings: [].into(),
-        request_texts: [(held.id(), of(json!(text)))].into(),
+        request_texts: [(held.id(), of(json!({"text": text})))].into(),
         requests: vec![held],
         sessions: of(json!([
             agent("web", "claude-code", "busy", json!({"branch": "checkout"})),

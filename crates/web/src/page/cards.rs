@@ -61,7 +61,9 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
             };
             match need.place {
                 ExchangePlace::Request(request) => {
-                    WebCard { id: card.id, ..item::draw(overview.describe_request(request)).0 }
+                    let mut drawn = item::draw(overview.describe_request(request)).0;
+                    drawn.buttons.splice(..0, super::held_file::buttons(overview, request.id()));
+                    WebCard { id: card.id, ..drawn }
                 }
                 ExchangePlace::Question(id) => match overview.describe_question(id) {
                     Some(detail) => WebCard { id: card.id, ..item::draw(detail).0 },

@@ -62,6 +62,8 @@ pub(super) fn draw(detail: ItemDetail) -> (WebCard, Vec<WebButton>) {
             (None, UserAction::Answer(_, Answer::Block)) => {
                 elsewhere.insert(0, "block this person")
             }
+            // Each file has a button of its own.
+            (None, UserAction::Save(..)) => {}
             (None, _) => elsewhere.insert(0, choice.label),
         }
     }
@@ -81,9 +83,11 @@ fn button(choice: &DetailChoice) -> Option<WebButton> {
     let (action, tone) = match choice.action.clone() {
         UserAction::Answer(id, Answer::Once) => (WebAction::Once(id), Good),
         UserAction::Answer(id, Answer::Decline) => (WebAction::Decline(id), Plain),
-        UserAction::AllowConversation(id) => (WebAction::Conversation(id), Good),
+        UserAction::SendHeld(id) => (WebAction::SendHeld(id), Good),
+        UserAction::DiscardHeld(id) => (WebAction::DiscardHeld(id), Plain),
+        UserAction::Send(MessageDestination::Held(id), _) => (WebAction::EditHeld(id), Plain),
         UserAction::Instruct(id) => (WebAction::Act(id), Warn),
-        UserAction::AnswerFresh(id, question) => (WebAction::Fresh(id, question), Good),
+        UserAction::Draft(id, confirmed) => (WebAction::Draft(id, confirmed), Good),
         UserAction::Allow(id, _) => (WebAction::Allow(id), Good),
         UserAction::AllowAlways(id) => (WebAction::Always(id), Plain),
         UserAction::AnswerQuestions(id, _) => (WebAction::Answer(id), Good),
@@ -107,12 +111,17 @@ fn button(choice: &DetailChoice) -> Option<WebButton> {
     let question = choice.question.clone();
     let (confirm, input) = match action {
         // These allow only what the card shows, so one tap is enough.
-        WebAction::Once(_) | WebAction::Allow(_) => (None, None),
+        WebAction::SendHeld(_) | WebAction::Allow(_) => (None, None),
+        WebAction::EditHeld(_) => (question, Some("Your text")),
         WebAction::Decline(_) => (Some("Deny this request?".to_owned()), None),
         WebAction::Deny(_) => (question, Some("Reason, for the agent")),
         WebAction::Answer(_) | WebAction::Reply(_) => (question, Some("Your answer")),
         _ => (question, None),
     };
+    let text = match &choice.action {
+        UserAction::Send(_, text) if !text.is_empty() => Some(text.clone()),
+        _ => None,
+    };
     let (initial, rest) = choice.label.split_at_checked(1)?;
-    Some(WebButton { label: initial.to_uppercase() + rest, action, tone, confirm, input })
+    Some(WebButton { label: initial.to_uppercase() + rest, action, tone, confirm, input, text })
 }

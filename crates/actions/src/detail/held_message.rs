@@ -1,0 +1,93 @@
+//! Describes a message that an agent or a draft's model has written, and that waits for the person.
+//! Spec: §11 "Held messages"
+
+use messaging_ipc::latest::{HeldAsk, HoldCause, RequestText, RequestView};
+use messaging_runtime::program::quoted;
+
+use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
+use crate::action::{AttachmentSource, MessageDestination, UserAction};
+
+/// Returns the request if it is a held message.
+pub fn held_message(request: &RequestView) -> Option<&HeldAsk> {
+    match request {
+        RequestView::Message(held) | RequestView::Task(held) => {
+            held.reasons().is_held_message().then_some(held)
+        }
+        RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
+    }
+}
+
+/// Says how an agent without a window can write unseen, if such an agent wrote this message.
+pub fn send_grant_hint(held: &HeldAsk) -> Option<String> {
+    let recipient = recipient(held);
+    let subject = recipient.split(['/', ' ']).next()?;
+    (held.reasons().headless && held.reasons().cause == Some(HoldCause::Unseen)).then(|| {
+        format!(
+            "To let your agents write to {subject} unseen, run `messaging grant set {} --send open`.",
+            quoted(subject)
+        )
+    })
+}
+
+impl ItemDetail {
+    pub(super) fn of_held_message(held: &HeldAsk, content: Option<&RequestText>) -> Self {
+        let cause = held.reasons().cause;
+        let is_draft = cause == Some(HoldCause::Draft);
+        let title = if is_draft { "Draft, not sent yet" } else { "Message, not sent yet" };
+        let mut detail = Self::new(title, format!("To {}", recipient(held)));
+        detail.add("Id", held.id).audience = FactAudience::Script;
+        detail.add("Kind", "held message").audience = FactAudience::Script;
+        detail.add("To", recipient(held));
+        if !is_draft {
+            detail.add("From", format!("your agent {}", held.agent));
+        }
+        detail.add_value("Written", FactValue::Past(held.held_at));
+        if let Some(hint) = send_grant_hint(held) {
+            detail.add("Hint", hint);
+        }
+        detail
+            .warnings
+            .extend(cause.filter(|cause| *cause == HoldCause::AfterDenial).map(HoldCause::meaning));
+
+        let Some(content) = content else {
+            detail.sections.push((String::new(), DetailBody::Text(held.preview.clone())));
+            detail.warnings.push("Only its start could be read, so it cannot be sent.");
+            return detail;
+        };
+        let question = content.question.clone().map(DetailBody::Text);
+        detail.sections.extend(question.map(|question| ("They asked".to_owned(), question)));
+        detail.sections.push(("They would get".to_owned(), DetailBody::Text(content.text.clone())));
+        detail
+    }
+}
+
+pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<DetailChoice> {
+    let id = held.id;
+    let recipient = recipient(held);
+    let effect = match content.and_then(|content| content.question.as_ref()) {
+        _ if held.reasons().cause == Some(HoldCause::Draft) => " The question keeps waiting.",
+        Some(_) => " A question or task that it leaves unanswered is denied.",
+        None => "",
+    };
+    let discard = DetailChoice::new("discard", UserAction::DiscardHeld(id), format!("deny {id}"))
+        .with_question(format!("Discard this message to {recipient}.{effect}"));
+    let Some(content) = content else { return vec![discard] };
+
+    let send = DetailChoice::new("send", UserAction::SendHeld(id), format!("allow {id}"))
+        .with_question(format!("Send this to {recipient}."));
+    let edit = content.editable.as_ref().filter(|text| !text.is_empty()).map(|text| {
+        let action = UserAction::Send(MessageDestination::Held(id), text.terminal_safe());
+        DetailChoice::new("edit", action, format!("allow {id}"))
+            .with_question(format!("Send this to {recipient} instead"))
+    });
+    let save = (!content.files.is_empty()).then(|| {
+        let action = UserAction::Save(AttachmentSource::Held(id), String::new());
+        DetailChoice::new("save the files", action, format!("request show {id} --save DIR"))
+    });
+    [Some(send), edit, save, Some(discard)].into_iter().flatten().collect()
+}
+
+/// Names everybody who would read it, however many members a channel has.
+fn recipient(held: &HeldAsk) -> String {
+    held.reasons().outgoing_to.map(|to| to.one_line(usize::MAX)).unwrap_or_default()
+}

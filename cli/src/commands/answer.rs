@@ -1,26 +1,22 @@
 //! `messaging answer`.
 //! Spec: §11 "Answers"
 
-mod draft;
-mod earlier;
-mod provider;
-mod question;
-mod review;
-mod sources;
-
 use clap_complete::ArgValueCompleter;
+use messaging_ipc::held::DraftBasis;
 
-use self::question::WaitingQuestion;
+use crate::answering::held::HeldMessage;
+use crate::answering::question::WaitingQuestion;
+use crate::answering::review;
 use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, truncate_to_width};
 use crate::{complete, prompt, screen};
 
-/// Answer a colleague's question yourself
+/// Answer a colleague's question, or have a draft written
 ///
-/// Shows the question, and the passage of your Claude Code or Codex conversation that fits it. You can write the answer, or have
-/// your harness draft one on your quota. Your colleague gets only the text that you have seen and sent.
+/// Shows the question and a menu. You can write the answer, or have a read-only copy of your agent draft one on your quota,
+/// from its conversation and your uncommitted changes. Your colleague gets only the text that you have seen and sent.
 /// Then it offers the next question.
 ///
 /// This works for a question to you or to one of your agents, even a closed one, and for a task that has only text. With an id
@@ -53,6 +49,13 @@ impl AnswerArgs {
                 "see `messaging status` for the id.",
             ));
         }
+        if let Some(id) = self.id.as_deref().and_then(|id| id.trim().parse().ok())
+            && self.text.is_none()
+            && let Some(held) = HeldMessage::find(&context.connect().await?, &id).await?
+        {
+            held.show_question(context);
+            return Ok(held.review(context).await?.into_output());
+        }
         let Some(question) = WaitingQuestion::choose(context, self.id.as_deref()).await? else {
             return Ok(CliOutput::declined());
         };
@@ -69,7 +72,7 @@ impl AnswerArgs {
                 question.send_answer(context, text).await
             }
             None => review_in_turn(context, question).await,
-            text => review::run(context, &question, text).await,
+            text => review::run(context, &question, text, DraftBasis::PrivateWork).await,
         }
     }
 }
@@ -81,7 +84,7 @@ async fn review_in_turn(
 ) -> Result<CliOutput, CliError> {
     let mut seen = Vec::new();
     loop {
-        let output = review::run(context, &question, None).await?;
+        let output = review::run(context, &question, None, DraftBasis::PrivateWork).await?;
         seen.push(question.exchange.id);
         if !context.is_typed_command() || context.globals.yes {
             return Ok(output);

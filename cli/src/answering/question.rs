@@ -7,17 +7,18 @@ use messaging_actions::calls::describe_queued_answer;
 use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
-use messaging_core::peer_text::{PeerText, one_line};
+use messaging_core::peer_text::one_line;
 use messaging_core::prefilter;
 use messaging_ipc::answer::{AnswerText, ReplyToRequest};
 use messaging_ipc::current::call;
 use messaging_ipc::exchange::{ExchangeState, OpenExchange};
-use messaging_ipc::latest::{RequestText, RequestView};
+use messaging_ipc::latest::{self, RequestText, RequestView};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
 use messaging_ipc::shapes::Direction;
 use messaging_transcripts::CodeQuestion;
 
+use super::menu::RequestMenu;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::{MailboxItemRef, PendingRequestRef};
@@ -27,32 +28,23 @@ use crate::render::{CliOutput, safe_line};
 use crate::screen::OutputSettings;
 use crate::sending::reply::reply_by_id;
 
-/// The first schema whose daemon has `request.reply`.
-const SCHEMA_WITH_ANSWERS: u64 = 12;
-
-pub(super) struct WaitingQuestion {
-    pub(super) exchange: OpenExchange,
+pub(crate) struct WaitingQuestion {
+    pub(crate) exchange: OpenExchange,
     pub(super) asker: String,
     pub(super) content: RequestText,
-    /// What the pre-filter, the judge and the guard have said about it.
+    /// What the pre-filter and the judge have said about it.
     warnings: Vec<String>,
+    /// Whether it waits for an approval.
+    is_request: bool,
 }
 
 impl WaitingQuestion {
     /// Finds the question with this id, or this person's. Returns `None` if the person chooses none of several.
-    pub(super) async fn choose(
+    pub(crate) async fn choose(
         context: &CliContext,
         typed: Option<&str>,
     ) -> Result<Option<Self>, CliError> {
         let link = context.connect().await?;
-        if link.call::<call::DaemonHealth>(&Nothing {}).await?.store_schema < SCHEMA_WITH_ANSWERS {
-            return Err(CliError::new(
-                Code::InvalidState,
-                "the running daemon is too old for `answer`",
-            )
-            .with_remedy("run `messaging daemon restart`. The question keeps waiting."));
-        }
-
         let mut waiting =
             link.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges.unwrap_or_default();
         let names = link.fetch_display_names(&waiting).await;
@@ -61,7 +53,7 @@ impl WaitingQuestion {
         waiting.retain(|exchange| {
             let is_meant = typed
                 .is_none_or(|name| name.trim().eq_ignore_ascii_case(&asker(exchange)))
-                && exchange.next_step().is_some();
+                && needs_person(exchange);
             exchange.direction == Direction::In
                 && (is_meant || typed.is_some_and(|id| has_id(exchange, id)))
         });
@@ -106,7 +98,7 @@ impl WaitingQuestion {
     }
 
     /// Returns the first waiting question that is not among `seen`, and how many such there are.
-    pub(super) async fn next(
+    pub(crate) async fn next(
         context: &CliContext,
         seen: &[Ulid],
     ) -> Result<Option<(Self, usize)>, CliError> {
@@ -115,7 +107,7 @@ impl WaitingQuestion {
             link.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges.unwrap_or_default();
         waiting.retain(|exchange| {
             exchange.direction == Direction::In
-                && exchange.next_step().is_some()
+                && needs_person(exchange)
                 && is_question(exchange)
                 && !seen.contains(&exchange.id)
         });
@@ -125,17 +117,23 @@ impl WaitingQuestion {
         Ok(Some((Self::load(&link, first).await?, count)))
     }
 
-    async fn load(link: &DaemonLink<'_>, exchange: OpenExchange) -> Result<Self, CliError> {
+    pub(super) async fn load(
+        link: &DaemonLink<'_>,
+        exchange: OpenExchange,
+    ) -> Result<Self, CliError> {
+        // A question that needs no approval is not among the requests.
+        let request = PendingRequestRef::from(exchange.id).find_request(link).await.ok();
         Ok(Self {
             content: link.call::<call::RequestGet>(&GetRequest { id: exchange.id }).await?,
             asker: link.fetch_name(&exchange.peer.person).await,
-            warnings: fetch_warnings(link, exchange.id).await,
+            warnings: request.as_ref().map(list_warnings).unwrap_or_default(),
+            is_request: request.is_some(),
             exchange,
         })
     }
 
     /// Describes it in one line.
-    pub(super) fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         summarise(&self.asker, self.content.text.as_untrusted())
     }
 
@@ -144,18 +142,26 @@ impl WaitingQuestion {
         CodeQuestion::parse(self.content.text.as_untrusted())
     }
 
-    pub(super) fn has_id(&self, typed: &str) -> bool {
+    pub(crate) fn has_id(&self, typed: &str) -> bool {
         has_id(&self.exchange, typed)
     }
 
-    /// Lists the questions of its exchange, oldest first.
-    pub(super) fn texts(&self) -> impl DoubleEndedIterator<Item = &str> {
-        self.content
-            .earlier
-            .iter()
-            .map(|earlier| &earlier.question)
-            .chain([&self.content.text])
-            .map(PeerText::as_untrusted)
+    pub(super) fn is_for_person(&self) -> bool {
+        self.exchange.session.as_str() == crate::mailbox::DEFAULT
+    }
+
+    /// Returns the choices that need no search.
+    pub(super) fn menu(&self) -> RequestMenu {
+        let exchange = &self.exchange;
+        let agent = (self.is_request && !self.is_for_person()).then(|| exchange.session.clone());
+        RequestMenu {
+            is_reply: exchange.is_reply && agent.is_some(),
+            has_separate_session: exchange.separate_session && agent.is_some(),
+            agent,
+            can_write: is_question(exchange),
+            can_deny: exchange.answerable || self.is_request,
+            ..RequestMenu::default()
+        }
     }
 
     /// Renders the exchange so far. The quote is left out, because this clone's copy of the line is more reliable.
@@ -171,18 +177,20 @@ impl WaitingQuestion {
         }
 
         let CodeQuestion { words, reference, .. } = self.parts();
-        let subject = match reference {
-            Some(reference) => format!("about {}", describe_place(&reference)),
-            None if self.exchange.session.as_str() == crate::mailbox::DEFAULT => "you".to_owned(),
-            None => format!("your agent {}", self.exchange.session),
+        let whom = if self.is_for_person() { "you" } else { self.exchange.session.as_str() };
+        let action = match reference {
+            Some(reference) => format!("asks about {}", describe_place(&reference)),
+            None if self.exchange.is_reply && !self.is_for_person() => format!("replies to {whom}"),
+            None if self.exchange.task_id.is_some() => format!("has a task for {whom}"),
+            None => format!("asks {whom}"),
         };
-        text += &render_section(screen, &format!("{} asks {subject}:", self.asker), words);
+        text += &render_section(screen, &format!("{} {action}:", self.asker), words);
         self.warnings
             .iter()
             .fold(text, |text, warning| text + &render_section(screen, "Note:", warning))
     }
 
-    pub(super) async fn send_answer(
+    pub(crate) async fn send_answer(
         &self,
         context: &CliContext,
         text: String,
@@ -223,11 +231,55 @@ impl WaitingQuestion {
         ))
     }
 
+    /// Approves it for its agent, which may `act` on it or only gets it.
+    pub(super) async fn give_to_agent(
+        &self,
+        context: &CliContext,
+        act: bool,
+    ) -> Result<CliOutput, CliError> {
+        let OpenExchange { id, session, is_reply, .. } = &self.exchange;
+        let mut params = latest::AnswerRequest::from(AnswerRequest {
+            id: *id,
+            answer: Answer::Once,
+            all: false,
+        });
+        params.act = act;
+        let answered = context
+            .connect()
+            .await?
+            .call::<call::RequestAnswer>(&params)
+            .await
+            .map_err(|fault| {
+                fault
+                    .with_remedy_for_code(Code::Forbidden, "type the command in your own terminal.")
+            })?;
+        if let Some(code) = answered.undelivered.get(id) {
+            let why =
+                format!("the request was not delivered: {}", wording::undelivered_reason(*code));
+            return Err(CliError::new(*code, why).with_remedy("see `messaging status`."));
+        }
+
+        let text = match (act, is_reply) {
+            (true, _) => {
+                format!("Handed to {session}. To take that back, run `messaging deny {id}`.")
+            }
+            (_, true) => format!("Shown to {session}."),
+            _ => format!(
+                "A session beside {session} drafts the answer, which then waits in `messaging allow`."
+            ),
+        };
+        Ok(CliOutput::of(&answered, context.screen.wrap(&text) + "\n"))
+    }
+
     pub(super) async fn deny(&self, context: &CliContext) -> Result<CliOutput, CliError> {
         let params = AnswerRequest { id: self.exchange.id, answer: Answer::Decline, all: false };
         let denied = context.connect().await?.call::<call::RequestAnswer>(&params.into()).await?;
         Ok(CliOutput::of(&denied, format!("Denied. {} will be told.\n", self.asker)))
     }
+}
+
+fn needs_person(exchange: &OpenExchange) -> bool {
+    exchange.next_step().is_some() || exchange.draft.is_some()
 }
 
 fn is_question(exchange: &OpenExchange) -> bool {
@@ -246,16 +298,11 @@ fn has_id(exchange: &OpenExchange, typed: &str) -> bool {
         && exchange.task_id.iter().chain([&exchange.id]).any(|id| id.as_str().ends_with(&end))
 }
 
-async fn fetch_warnings(link: &DaemonLink<'_>, id: Ulid) -> Vec<String> {
-    // A question that needs no approval is not among the requests.
-    let Ok(RequestView::Message(held) | RequestView::Task(held)) =
-        PendingRequestRef::from(id).find_request(link).await
-    else {
-        return Vec::new();
-    };
+fn list_warnings(request: &RequestView) -> Vec<String> {
+    let (RequestView::Message(held) | RequestView::Task(held)) = request else { return Vec::new() };
     let flags =
         (!held.flags.is_empty()).then(|| format!("Flags: {}", prefilter::names(&held.flags)));
-    let reasons = wording::request_reasons(&held)
+    let reasons = wording::request_reasons(held)
         .into_iter()
         .map(|(label, reason)| format!("{label}: {}", reason.as_untrusted()));
     flags.into_iter().chain(reasons).collect()

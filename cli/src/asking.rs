@@ -21,7 +21,7 @@ use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::{Expect, InboxItem, SendResult, TaskRole};
+use messaging_ipc::shapes::{Expect, InboxItem, SendResult, TaskRole, Waiting};
 use tokio::time::{Instant, timeout_at};
 
 use crate::context::CliContext;
@@ -185,7 +185,8 @@ async fn await_answer<'a>(
         let is_time_up = rules.until.is_some_and(|until| Instant::now() >= until);
 
         // The advice waits, because a starting agent briefly looks closed or impossible to wake.
-        if is_open && !has_advised && (has_lasted || is_time_up) {
+        let is_held = latest.obstacle == Some(AnswerObstacle::HeldForPerson);
+        if is_open && !is_held && !has_advised && (has_lasted || is_time_up) {
             has_advised = true;
             let current =
                 SendResult { stage: status.stage, expect: status.expect, ..posted.result.clone() };
@@ -254,6 +255,8 @@ struct AskPollStatus {
     code: Option<Code>,
     expect: Option<Expect>,
     is_withdrawn: bool,
+    /// Whether the person has discarded their agent's question.
+    is_discarded: bool,
     task: Option<OneTask>,
     progress: QuestionProgress,
     /// Says whose computer keeps this device offline.
@@ -273,20 +276,27 @@ async fn poll_status(
 ) -> Result<AskPollStatus, CliError> {
     let SubmittedMessage { link, key, result } = posted;
     let read_params = ReadItem { key: key.clone(), id: result.envelope_id };
-    let (stage, code, sent_at, has_text) = match link.call::<call::ItemRead>(&read_params).await? {
-        ItemRead::Sent { stage, code, history, message, .. } => {
-            (stage, code, history.first().map(|step| step.at), message.is_some())
-        }
-        // Not expected: the id of a sent message never names a received one.
-        ItemRead::Received { .. } => (result.stage, result.code, None, true),
-    };
+    let (stage, code, waiting, sent_at, has_text) =
+        match link.call::<call::ItemRead>(&read_params).await? {
+            ItemRead::Sent { stage, code, waiting, history, message, .. } => {
+                (stage, code, waiting, history.first().map(|step| step.at), message.is_some())
+            }
+            // Not expected: the id of a sent message never names a received one.
+            ItemRead::Received { .. } => (result.stage, result.code, None, None, true),
+        };
+    let is_held = waiting == Some(Waiting::FOR_PERSON);
+    let is_discarded = code == Some(Code::Declined)
+        && crate::waiting::is_discarded(link, result.envelope_id).await;
+    // A task exists only once its request has left.
+    let has_left =
+        !is_held && !is_discarded && (result.waiting.is_none() || stage != Stage::Expired);
     let task = match result.task_id {
-        Some(task_id) => {
+        Some(task_id) if has_left => {
             let get_task_params =
                 Get { key: key.clone(), task_id, role: Some(TaskRole::Requester) };
             Some(link.call::<call::TaskGet>(&get_task_params).await?)
         }
-        None => None,
+        _ => None,
     };
     let state = task.as_ref().map(|found| found.task.status.state);
     let is_approved = stage == Stage::Held && outcome::is_approved(link, result.envelope_id).await;
@@ -315,6 +325,7 @@ async fn poll_status(
         expect: None,
         // A withdrawal erases the text, which a refusal leaves.
         is_withdrawn: code == Some(Code::Forbidden) && !has_text && may_be_withdrawn(posted).await,
+        is_discarded,
         task,
         progress,
         silent_host: None,
@@ -323,6 +334,11 @@ async fn poll_status(
         is_too_early: false,
     };
     if !matches!(outcome, Outcome::Pending | Outcome::Held) {
+        return Ok(status);
+    }
+
+    if is_held {
+        status.progress.obstacle = Some(AnswerObstacle::HeldForPerson);
         return Ok(status);
     }
 
@@ -367,7 +383,7 @@ async fn may_be_withdrawn(posted: &SubmittedMessage<'_>) -> bool {
         .is_ok_and(|found| found.kind != FoundKind::Withdrawn)
 }
 
-/// Returns only the question's id, because reading its text may start a guard.
+/// Returns only the question's id, so that the caller decides whether to read it.
 async fn find_crossing_question(
     posted: &SubmittedMessage<'_>,
     sent_at: Option<Ms>,

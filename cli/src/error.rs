@@ -179,6 +179,13 @@ fn relay_failure_cause(error: &ClientError) -> Option<Cause> {
     refused.cause()
 }
 
+impl From<messaging_actions::ActionError> for CliError {
+    fn from(error: messaging_actions::ActionError) -> Self {
+        let code = if error.is_daemon_away { Code::DaemonUnavailable } else { Code::InvalidState };
+        Self::new(code, error.why)
+    }
+}
+
 impl From<messaging_tau_hub::TauHubError> for CliError {
     fn from(error: messaging_tau_hub::TauHubError) -> Self {
         let fault = Self::new(error.code, error.message);

@@ -27,6 +27,7 @@ mod address;
 #[cfg(test)]
 #[cfg(unix)]
 mod advice_tests;
+mod answering;
 mod args;
 mod asking;
 mod authors;

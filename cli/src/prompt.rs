@@ -30,17 +30,6 @@ pub(crate) async fn ask_yes_or_no(question: &str) -> Result<bool, CliError> {
     Ok(is_yes(&ask_for_choice(question).await?))
 }
 
-/// Asks as [`confirm`] does, with a key for each kind of yes. Returns what was typed, in lowercase.
-pub(crate) async fn choose(sentence: &str, choices: &[(&str, &str)]) -> Result<String, CliError> {
-    let mut question = wrap_question(sentence, screen::prompt_terminal_width()) + "\n";
-    let mut keys = String::new();
-    for (key, meaning) in choices {
-        question += &format!("  {key}  {meaning}\n");
-        keys += &format!("{key}/");
-    }
-    ask_for_choice(&format!("{question}Continue? [{keys}N] ")).await
-}
-
 /// Returns what is typed after the question has appeared, in lowercase.
 pub(crate) async fn ask_for_choice(question: &str) -> Result<String, CliError> {
     Ok(ask_for_word(question).await?.unwrap_or_default())

@@ -30,6 +30,7 @@ use messaging_ipc::shapes::{InboxItem, Part, SendResult, TaskOrMessage};
 use messaging_worker::WorkerRunRecord;
 use tokio::time::Instant;
 
+use crate::address::person::to_colleagues_mailbox;
 use crate::address::starting::{parse_starting_agent, wait_for_recipient};
 use crate::address::suggest::agent_required_error;
 use crate::address::{CliRecipient, reported_name};
@@ -184,6 +185,11 @@ impl MessageArgs {
             return broadcast::send(context, self, purpose).await;
         }
         let recipient = match purpose {
+            // An agent cannot write in its person's chats.
+            MailOrTask::Mail if context.caller().is_agent() => {
+                let recipient = CliRecipient::parse_any(context, &self.to).await?;
+                to_colleagues_mailbox(context, recipient.clone()).await.unwrap_or(recipient)
+            }
             MailOrTask::Mail => CliRecipient::parse_any(context, &self.to).await?,
             MailOrTask::Task { .. } => parse_starting_agent(context, &self.to).await?,
         };
@@ -232,6 +238,9 @@ impl MessageArgs {
             if !context.with_progress("waiting for the recipient", stage_future).await {
                 exit_code = CliExitCode::WaitEnded;
             }
+        }
+        if let Some(report) = outcome::report_review(&link, &mut result, exit_code).await {
+            return Ok(report);
         }
         if is_refused_at_once
             || (result.code == Some(Code::Refused)
@@ -372,7 +381,7 @@ impl MessageArgs {
                 reply_to,
                 ..draft.build_send_params(mailbox_key.clone(), target.clone(), parts)
             };
-            let sent = match link.call::<MsgSend>(&send_params.clone().into()).await {
+            let sent = match link.call::<MsgSend>(&send_params).await {
                 Err(fault) if fault.code == Code::UnknownSession => {
                     restart::restart(context, &link, &send_params).await?.ok_or(fault)
                 }
@@ -469,7 +478,7 @@ impl MessageArgs {
                 files::finish_uploads(
                     context,
                     stored_files,
-                    link.call::<MsgSend>(&line.into()).await.map_err(explain_failure),
+                    link.call::<MsgSend>(&line).await.map_err(explain_failure),
                 )
                 .await?,
             )?;
@@ -573,6 +582,7 @@ mod tests {
             stage,
             code,
             expect,
+            waiting: None,
         }
     }
 

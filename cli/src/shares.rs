@@ -6,7 +6,6 @@ pub(crate) mod refused;
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_daemon_engine::ShareJob;
 use messaging_ipc::current::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::share::ShareView;
@@ -39,10 +38,6 @@ pub(crate) async fn remove(context: &CliContext, name: SessionName) -> Result<Cl
         _ => Ok(CliOutput::new(json!({"removed": name}), format!("removed the share {name}\n"))),
     }
 }
-
-/// The folder in the home's `harness` with each run's files. They include the harness's settings, so they are not in the
-/// system's temporary folder, which a sandboxed agent can write.
-pub(crate) const RUNS_FOLDER: &str = "share-runs";
 
 pub(crate) const OFF: &str = "off; share it again";
 
@@ -129,13 +124,4 @@ impl ListedShare {
     pub(crate) fn waiting(&self) -> u64 {
         self.view.as_ref().map_or(0, |view| view.waiting)
     }
-}
-
-/// The input of `share answer`.
-#[derive(serde::Serialize, serde::Deserialize)]
-pub(crate) struct RunnerJob {
-    #[serde(flatten)]
-    pub(crate) job: ShareJob,
-    /// Only `messaging answer` sets this, for a draft that it shows to the person.
-    pub(crate) draft: Option<messaging_share::DraftSources>,
 }

@@ -21,7 +21,6 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::jcs;
 use messaging_ipc::current::call;
-use messaging_ipc::exchange::AllowedConversation;
 use messaging_ipc::latest::{Approvals, DaemonStatus, Encryption, Notice, NoticeKind};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::notice::ListNotices;
@@ -94,7 +93,6 @@ pub(crate) struct StatusCommandData {
     pub(crate) backlogs: Vec<PersonId>,
     /// What the person waits for.
     pub(crate) awaited: Vec<AwaitedExchange>,
-    pub(crate) conversations: Vec<AllowedConversation>,
     /// The link of each worker whose pull request waits for its reviewers.
     pub(crate) in_review: BTreeMap<String, String>,
     /// The running workers, and those that wait.
@@ -179,7 +177,6 @@ impl StatusCommandData {
             unsent: 0,
             backlogs: Vec::new(),
             awaited: Vec::new(),
-            conversations: Vec::new(),
             in_review: BTreeMap::new(),
             workers: Vec::new(),
             shares: Vec::new(),
@@ -268,7 +265,6 @@ impl StatusCommandData {
             overview.unsent = device_overview.attention.unsent;
             overview.awaited = device_overview.awaited_exchanges();
             overview.backlogs = device_overview.attention.backlogs;
-            overview.conversations = device_overview.attention.conversations;
             overview.names = device_overview.names;
         }
         Ok(overview)

@@ -1,4 +1,4 @@
-//! Reports messages that wait on this device because the relay defers them.
+//! Reports messages that wait on this device for the person, or because the relay defers them.
 //! Spec: §15.10 "Pacing"
 
 use std::time::Duration;
@@ -16,6 +16,9 @@ use crate::remedy::explain_relay_failure;
 use crate::render::{CliOutput, format_future_time};
 use crate::screen::OutputSettings;
 
+pub(crate) const DISCARD_REMEDY: &str =
+    "Next: do not send it again unless your person asks you to.";
+
 /// How long a send waits for the relay's answer.
 const ANSWER: Duration = Duration::from_secs(1);
 const POLL: Duration = Duration::from_millis(10);
@@ -27,7 +30,10 @@ pub(crate) async fn deferral_after_send(
     id: Ulid,
 ) -> Option<(Waiting, Delay)> {
     let state = fetch_state_after_send(link, id, link.is_in_directory().await).await?;
-    Some((state.waiting?, state.delay.unwrap_or_default()))
+    Some((
+        state.waiting.filter(|waiting| *waiting != Waiting::FOR_PERSON)?,
+        state.delay.unwrap_or_default(),
+    ))
 }
 
 /// Returns a new message's state. Waits briefly for the relay's answer if `always_waits`, or if a refusal is likely.
@@ -45,6 +51,27 @@ pub(crate) async fn fetch_state_after_send(
         }
         sleep(POLL).await;
     }
+}
+
+/// Whether an agent's message waits until its person has seen it.
+pub(crate) async fn is_held_for_person(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    let state = link.call::<call::OutboxStatus>(&OneSent { id }).await;
+    state.is_ok_and(|state| state.waiting == Some(Waiting::FOR_PERSON))
+}
+
+/// Whether the person has discarded an agent's message.
+pub(crate) async fn is_discarded(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.discarded)
+}
+
+/// Words a send that waits for the person. `to` is the recipient.
+pub(crate) fn report_held_send(mut sent: CliOutput, to: &str, id: Ulid) -> CliOutput {
+    sent.json["waiting"] = json!(Waiting::FOR_PERSON);
+    let details = sent.text.split_once('\n').map_or("", |(_, rest)| rest);
+    let text = format!("not sent yet to {to}: it waits until your person has seen it\n{details}");
+    CliOutput { text, ..sent }.with_note(format!(
+        "Next: your person runs `messaging allow {id}` in a terminal. Do not send it again."
+    ))
 }
 
 /// Whether this device's judge held a message for its person.
@@ -76,11 +103,12 @@ pub(crate) const fn remedy(delay: Delay) -> &'static str {
 
 /// Describes why a message is waiting, and until when.
 pub(crate) fn describe_delay(screen: &OutputSettings, waiting: &Waiting, delay: Delay) -> String {
-    let retry_time = format_future_time(screen, waiting.retry_at);
+    let retry = waiting.retry_at.map(|at| format!("; next try {}", format_future_time(screen, at)));
     format!(
-        "waiting ({}): {}; next try {retry_time}. Next: {}",
+        "waiting ({}): {}{}. Next: {}",
         waiting.code,
         delay.meaning(),
+        retry.unwrap_or_default(),
         remedy(delay)
     )
 }

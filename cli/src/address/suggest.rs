@@ -82,7 +82,7 @@ pub(crate) async fn agent_required_error(
     let typed = input::address(typed);
     let fault = CliError::usage(
         format!("{what} needs an agent, and none of yours has connected as \"{typed}\""),
-        "if it is still starting, answer any prompt in its window and try again. Write a colleague's agent as PERSON/AGENT, and the colleague as PERSON/cli; see `messaging contact list`.",
+        "if it is still starting, answer any prompt in its window and try again. Write a colleague's agent as PERSON/AGENT; see `messaging contact list`.",
     );
     let Ok(link) = context.connect().await else { return fault };
 
@@ -93,7 +93,7 @@ pub(crate) async fn agent_required_error(
         return CliError::usage(
             format!("{what} needs an agent, and \"{typed}\" is a person"),
             format!(
-                "to reach them, write {typed}/cli. `messaging contact list {typed}` lists their agents."
+                "ask them with `messaging ask {typed} TEXT`. `messaging contact list {typed}` lists their agents."
             ),
         );
     }

@@ -22,13 +22,15 @@ pub(super) enum AnswerObstacle {
     /// The agent is idle, and the question does not wake it.
     NotWoken,
     HeldByJudge,
+    /// An agent asks, and its person has yet to see the question.
+    HeldForPerson,
     /// The agent runs a turn, and has not confirmed the question.
     Busy,
     /// The agent runs a turn, and has read the question.
     Working,
     /// The agent has read the question, and runs no turn.
     Stopped,
-    /// The question was read, and the window is closed. A fresh conversation may be answering it.
+    /// The question was read, and the window is closed.
     ReadThenClosed,
 }
 
@@ -71,6 +73,7 @@ impl AnswerObstacle {
             Self::NotRunning => "not_running",
             Self::NotWoken => "not_woken",
             Self::HeldByJudge => "held_by_judge",
+            Self::HeldForPerson => "held_for_person",
             Self::Busy => "busy",
             Self::Working => "working",
             Self::Stopped => "stopped",
@@ -107,6 +110,9 @@ impl AnswerObstacle {
                 "the question was read, but the agent's window is idle, so it may be waiting for its owner"
             }
             (Self::ReadThenClosed, _) => "the question was read, but the agent's window is closed",
+            (Self::HeldForPerson, _) => {
+                "the question is not sent until your person has seen it in `messaging allow`"
+            }
             (Self::HeldByJudge, _) => {
                 "the judge on this device holds the question in `messaging request list`"
             }
@@ -146,7 +152,7 @@ impl QuestionProgress {
         }
     }
 
-    /// Whether a short wait is pointless. The owner of a closed window can still approve a fresh answer.
+    /// Whether a short wait is pointless. The owner of a closed window can still answer.
     pub(super) const fn is_stalled(self) -> bool {
         match self.obstacle {
             Some(AnswerObstacle::NotRunning) => !self.needs_approval,

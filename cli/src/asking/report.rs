@@ -7,6 +7,7 @@ use messaging_core::jcs;
 use messaging_ipc::current::call;
 use messaging_ipc::params::inbox::ReadItem;
 use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::shapes::Waiting;
 use serde_json::{Value, json};
 
 use crate::context::CliContext;
@@ -19,6 +20,7 @@ use crate::sending::missing_grant::missing_grant_remedy;
 use crate::sending::outcome::{self, is_share};
 use crate::sending::{JUDGE_REFUSAL_REMEDY, SubmittedMessage};
 
+use super::progress::AnswerObstacle;
 use super::{AskPollStatus, read_reply, suggest_share};
 
 /// Where an answer goes once nobody waits for it.
@@ -78,6 +80,9 @@ pub(super) async fn build_outcome_report(
     let mut reason_suffix = String::new();
     if let Some(obstacle) = look.progress.obstacle {
         set_field("obstacle", json!(obstacle.as_str()));
+        if obstacle == AnswerObstacle::HeldForPerson {
+            set_field("waiting", json!(Waiting::FOR_PERSON));
+        }
         if !look.is_too_early {
             reason_suffix +=
                 &format!("; {}", obstacle.describe(look.stage, look.silent_host.as_deref()));
@@ -159,6 +164,11 @@ pub(super) async fn build_outcome_report(
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit_code = CliExitCode::Failed;
                     task::report_task(&context.screen, &names, found).text
+                }
+                _ if look.is_discarded => {
+                    set_field("discarded", json!(true));
+                    note = Some(crate::waiting::DISCARD_REMEDY.to_owned());
+                    format!("ended: your person discarded the question to {recipient}\n")
                 }
                 _ if look.is_withdrawn => {
                     note = None;

@@ -5,17 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap_complete::ArgValueCompleter;
-use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::{b64, random};
-use messaging_ipc::scalars::Target;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::terminal;
 
-use crate::address::person::{find_person, mailbox_of};
+use crate::address::person::to_colleagues_mailbox;
 use crate::address::starting::parse_starting_agent;
 use crate::address::suggest::agent_required_error;
-use crate::address::{CliRecipient, own_person};
 use crate::asking::parse_wait_duration;
 use crate::asking::{self, AskWaitRules};
 use crate::body::{self, TextPurpose};
@@ -28,15 +25,16 @@ use crate::sending::{MailOrTask, MessageArgs};
 
 /// Ask a person or an agent a question and wait for the answer
 ///
-/// You can ask a colleague, such as bob, their agent, such as bob/shop, or one of your own agents. In a script, write
-/// bob/cli for Bob himself. After the answer, you can ask a follow-up with `messaging reply`.
+/// You can ask a colleague, such as bob, their agent, such as bob/shop, or one of your own agents. After the answer, you
+/// can ask a follow-up with `messaging reply`.
 ///
 /// In a terminal, the command waits until the answer arrives. If you press Ctrl-C or a device is offline, the question stays
 /// open, and you will find the answer in `messaging status`. If the agent finishes without replying, you are notified.
 ///
 /// In a script or an agent's shell, the command waits for 50 seconds. If there is no answer by then, it reports `held` (waiting
 /// for approval), `pending`, `expired` or `ended` (the question was refused, or the agent is gone). To keep waiting, run
-/// the same command with the --key that it printed. The question is sent only once.
+/// the same command with the --key that it printed. The question is sent only once. An agent's question to a colleague
+/// leaves only after its person has seen it.
 ///
 /// Examples:
 ///   messaging ask bob "Why did you drop the price cache?"
@@ -113,16 +111,8 @@ impl AskArgs {
         };
         rules.refuse_blank(self.text.as_deref(), &self.file)?;
         let mut recipient = parse_starting_agent(context, &self.to).await?;
-        // A script's `ask bob` has always failed, and must not start to write to a colleague.
-        if recipient.is_person() && context.is_typed_command() && !self.task {
-            let link = context.connect().await?;
-            match find_person(&link, recipient.clone()).await {
-                Ok(person) if person != own_person(&link).await? => {
-                    recipient = CliRecipient::Named(Target::Agent(mailbox_of(person)?))
-                }
-                Err(fault) if fault.code != Code::NotFound => return Err(fault),
-                _ => {}
-            }
+        if !self.task {
+            recipient = to_colleagues_mailbox(context, recipient).await?;
         }
         if !recipient.is_agent() {
             return Err(agent_required_error(context, "a question", &self.to).await);

@@ -55,7 +55,7 @@ pub(crate) struct HookArgs {
     /// Show at most this many bytes of text at a time
     #[arg(long, value_name = "BYTES", default_value_t = HookNoteLimits::default().bytes, value_parser = parse_byte_limit)]
     bytes: usize,
-    /// Show only sender, kind and id for a guarded sender; the agent reads the text with its tool
+    /// Show only sender, kind and id for a sender whom you do not trust; the agent reads the text with its tool
     #[arg(long)]
     pointers: bool,
     /// At the end of a turn, wait this long for a message or result from the agent's workers

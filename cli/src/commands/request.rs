@@ -5,12 +5,11 @@ mod answer;
 mod approval;
 mod confirm;
 mod contact;
-mod conversation;
 mod decide;
-mod fresh;
 mod list;
 mod reason;
 mod restored;
+mod revoke;
 mod sender;
 mod show;
 

@@ -5,9 +5,8 @@ mod add;
 mod answer;
 mod list;
 
-use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::SessionName;
 use messaging_share::{ShareError, SharedFiles};
 
 use crate::context::CliContext;
@@ -61,12 +60,12 @@ enum ShareCommand {
     /// Answer the question on standard input; the daemon runs this
     #[command(hide = true)]
     Answer,
-    /// Delete the settings of a fresh answer that has ended; the daemon runs this
+    /// Run a draft that waits in the home; `answer` runs this
     #[command(hide = true)]
-    Forget {
-        /// The entry in shares.json
-        #[arg(value_name = "ID")]
-        settings: Ulid,
+    Draft {
+        /// The job's folder
+        #[arg(value_name = "JOB")]
+        job: String,
     },
     /// Serve the shared files to the harness, over MCP
     #[command(hide = true)]
@@ -83,13 +82,8 @@ impl ShareArgs {
             None => self.add.run(context).await,
             Some(ShareCommand::List) => list::run(context).await,
             Some(ShareCommand::Remove { name }) => remove(context, name).await,
-            Some(ShareCommand::Answer) => answer::run(context.home()?).await,
-            Some(ShareCommand::Forget { settings }) => {
-                SharesFile::remove(&context.home()?, |id, entry| {
-                    id == settings && entry.name.is_none()
-                })?;
-                Ok(CliOutput::already_printed())
-            }
+            Some(ShareCommand::Answer) => answer::run(context.home()?, None).await,
+            Some(ShareCommand::Draft { job }) => answer::run(context.home()?, Some(job)).await,
             Some(ShareCommand::Files { selection }) => {
                 messaging_share::serve_files(
                     &selection,

@@ -43,8 +43,8 @@ pub(super) async fn approve_next_request(
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
     printer.print_fact("what it means", &preview.sentence);
     bob.call::<call::RequestAnswer>(&params.into()).await?;
-    let always_flag = if matches!(answer, Answer::Always) { " --always" } else { "" };
-    printer.print_fact("Bob", format!("messaging allow {}{always_flag}", held_request.id));
+    let verb = if answer == Answer::Always { "always" } else { "once" };
+    printer.print_fact("Bob", format!("messaging request {verb} {}", held_request.id));
     Ok(preview.sentence)
 }
 
@@ -124,7 +124,7 @@ pub(super) async fn run_task_step(
         kind: Some(TaskOrMessage::Task),
         ..msg::Send::new(alice.key()?, target, parts)
     };
-    let sent = alice.call::<MsgSend>(&request.into()).await?;
+    let sent = alice.call::<MsgSend>(&request).await?;
     let id = sent
         .results
         .first()

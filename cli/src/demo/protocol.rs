@@ -131,7 +131,7 @@ pub(super) async fn run_demo(
     printer.begin_step("Alice's agent writes to Bob's").await;
     let target = Target::parse("bob/api").map_err(|_| missing_result_error("an address"))?;
     let parts = List::new(vec![Part::text(TEXT)])?;
-    let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts).into()).await?;
+    let sent = alice.call::<MsgSend>(&msg::Send::new(alice.key()?, target, parts)).await?;
     let send_result = sent
         .results
         .into_iter()

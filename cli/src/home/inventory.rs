@@ -21,7 +21,6 @@ use serde_json::Value;
 
 use crate::account::staging::UNFINISHED_FILE;
 use crate::config_file::ConfigFile;
-use crate::shares;
 
 /// The entries below a folder of a home, by who made them.
 #[derive(Debug, Default)]
@@ -127,7 +126,7 @@ fn is_own_folder(names: &[&str]) -> bool {
 
 fn is_scratch(names: &[&str]) -> bool {
     matches!(names, ["harness", name] | ["harness", "worktrees", _, name] if is_random_name(name, SCRATCH_PREFIX))
-        || names == ["harness", shares::RUNS_FOLDER]
+        || names == ["harness", messaging_draft::RUNS_FOLDER]
 }
 
 fn is_own_file(path: &Path, names: &[&str]) -> bool {

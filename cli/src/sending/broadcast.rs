@@ -119,7 +119,7 @@ async fn send_one(
     send: &msg::Send,
     key: Option<&str>,
 ) -> Result<Result<SendResult, Code>, CliError> {
-    match link.call::<MsgSend>(&send.clone().into()).await {
+    match link.call::<MsgSend>(send).await {
         Ok(sent) => single_result(sent).map(Ok),
         Err(fault) => match fault.code {
             Code::SecretRefused

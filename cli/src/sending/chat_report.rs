@@ -6,7 +6,7 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::current::call;
 use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::Relation;
+use messaging_ipc::shapes::{Relation, Waiting};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::render::CliOutput;
@@ -26,6 +26,9 @@ pub(super) async fn report_chat_status(
     if let Some(state) = &state
         && let Some(waiting) = state.waiting
     {
+        if waiting == Waiting::FOR_PERSON {
+            return waiting::report_held_send(sent, head, id);
+        }
         let deferral = (waiting, state.delay.unwrap_or_default());
         return waiting::report_deferred_send(&context.screen, sent, head, &deferral);
     }

@@ -11,13 +11,13 @@ use messaging_ipc::latest::ListAgents;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::params::inbox::OneSent;
 use messaging_ipc::params::session::GUEST_CLIENT;
-use messaging_ipc::shapes::{Expect, SendResult};
+use messaging_ipc::shapes::{Expect, SendResult, Waiting};
 use messaging_runtime::clock;
 
 use crate::context::DaemonLink;
 use crate::exit::CliExitCode;
-use crate::remedy;
 use crate::render::CliOutput;
+use crate::{remedy, waiting};
 
 const UNLISTED: &str = "That device lists no agent or offer of this name, so it may reject this. \
     Next: check the name in `messaging contact list`, and the outcome in `messaging sent`.";
@@ -160,6 +160,9 @@ pub(crate) fn report_send(
     }
     let report = CliOutput::of(result, text + "\n");
     match refusal {
+        None if result.waiting == Some(Waiting::FOR_PERSON) => {
+            waiting::report_held_send(CliOutput { exit, ..report }, to, result.envelope_id)
+        }
         // The result goes to stdout, and the next step for its code is a note for the person.
         Some(code) => {
             let rejection_remedy = remedy::for_rejected_message(code);
@@ -169,6 +172,32 @@ pub(crate) fn report_send(
         None if result.stage == Stage::Expired => CliOutput { exit: CliExitCode::Failed, ..report },
         None => CliOutput { exit, ..report },
     }
+}
+
+/// Reports an agent's message that waits for its person, or that they have discarded.
+pub(super) async fn report_review(
+    link: &DaemonLink<'_>,
+    result: &mut SendResult,
+    exit: CliExitCode,
+) -> Option<CliOutput> {
+    let id = result.envelope_id;
+    let is_discarded = result.code == Some(Code::Declined) && waiting::is_discarded(link, id).await;
+    // The person may have sent it during a wait.
+    if result.waiting.is_some() && !waiting::is_held_for_person(link, id).await {
+        result.waiting = None;
+    }
+    if !is_discarded && result.waiting.is_none() {
+        return None;
+    }
+
+    let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
+    let report = report_send(result, &to, exit, false);
+    Some(if is_discarded {
+        let text = format!("not sent to {to}: your person discarded it\n");
+        CliOutput { text, ..report }.with_note(waiting::DISCARD_REMEDY)
+    } else {
+        report
+    })
 }
 
 /// Whether the message is only waiting for the agent. A held message needs the person's approval
@@ -226,7 +255,9 @@ pub(crate) async fn fetch_decision(
 ) -> Option<&'static str> {
     match (stage, code) {
         (Stage::Held, _) => is_approved(link, id).await.then_some("allowed"),
-        (Stage::Rejected, Some(Code::Declined)) => Some("denied"),
+        (Stage::Rejected, Some(Code::Declined)) => {
+            Some(if waiting::is_discarded(link, id).await { "discarded" } else { "denied" })
+        }
         (Stage::Rejected, Some(Code::Forbidden)) | (Stage::Replied, _) => {
             let state = link.call::<call::OutboxStatus>(&OneSent { id }).await.ok()?;
             state.withdrawn.then_some("withdrawn").or(state.denied.then_some("denied"))

@@ -1,7 +1,10 @@
 //! Waits for the delivery stage that `--wait` names.
 //! Spec: §8.4
 
+use std::time::Duration;
+
 use clap::ValueEnum;
+use messaging_core::code::Code;
 use messaging_core::stage::{Stage, Track};
 use messaging_ipc::event::Event;
 use messaging_ipc::scalars::SessionKey;
@@ -9,6 +12,9 @@ use messaging_ipc::shapes::SendResult;
 use tokio::time::{Instant, timeout_at};
 
 use crate::context::DaemonLink;
+use crate::waiting;
+
+const HELD_CHECK: Duration = Duration::from_secs(1);
 
 /// The delivery stage that a send waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -42,16 +48,29 @@ pub(super) async fn wait_for_stage(
         if results.iter().all(|result| has_reached_target(result.stage)) {
             return true;
         }
-        match timeout_at(until, link.events.next()).await {
+        // No event says that the person has discarded a held message.
+        let is_held = results.iter().any(|result| result.waiting.is_some());
+        let next_check = if is_held { until.min(Instant::now() + HELD_CHECK) } else { until };
+        match timeout_at(next_check, link.events.next()).await {
             Ok(Some(Event::Delivery { key: of, envelope_id, stage, code, .. })) if of == *key => {
                 if let Some(result) =
                     results.iter_mut().find(|result| result.envelope_id == envelope_id)
                 {
                     result.stage = stage;
                     result.code = code;
+                    result.waiting = None;
                 }
             }
             Ok(Some(_)) => {}
+            Err(_) if next_check < until => {
+                for result in results.iter_mut() {
+                    if waiting::is_discarded(link, result.envelope_id).await {
+                        result.stage = Stage::Rejected;
+                        result.code = Some(Code::Declined);
+                        result.waiting = None;
+                    }
+                }
+            }
             Ok(None) | Err(_) => return false,
         }
     }

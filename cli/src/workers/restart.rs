@@ -125,7 +125,7 @@ pub(crate) async fn restart(
     restart_result
         .map_err(|_| CliError::new(Code::Internal, "spawn failed"))?
         .map_err(launch::to_cli_error)?;
-    link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }.into()).await.map(Some)
+    link.call::<MsgSend>(&msg::Send { idempotency_key, ..send.clone() }).await.map(Some)
 }
 
 /// Repeats a refused message for a moment, because a daemon that has just started does not know
@@ -138,7 +138,7 @@ async fn resend_to_reconnecting_keeper(
 
     for _ in 0..ATTEMPTS {
         tokio::time::sleep(KEEPER_RECONNECT / ATTEMPTS).await;
-        match link.call::<MsgSend>(&send.clone().into()).await {
+        match link.call::<MsgSend>(send).await {
             Err(fault) if fault.code == Code::UnknownSession => {}
             sent => return sent.map(Some),
         }

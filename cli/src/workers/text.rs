@@ -169,6 +169,7 @@ pub(crate) fn render_results(context: &CliContext, workers: &[WorkerObservation]
             text.extend(
                 result.unread.iter().map(|id| format!("It never got your message {id}.\n")),
             );
+            text.extend(result.describe_held().map(|sentence| sentence + "\n"));
             if result.cut {
                 text.push_str("Only the end of its output was kept.\n");
             }

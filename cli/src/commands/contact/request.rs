@@ -109,9 +109,8 @@ async fn send_contact_suggestion(
     let (key, _) = CliMailbox::register_as_agent(link, agent).await?;
     let own_person_target = CliRecipient::parse("me")?.resolve(link).await?;
     let line = msg::Send::new(key, own_person_target, List::new(vec![Part::text(text)])?);
-    let send_result = link
-        .call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }.into())
-        .await?;
+    let send_result =
+        link.call::<MsgSend>(&msg::Send { request: Some(ContactWish { contact }), ..line }).await?;
     Ok(CliOutput::of(
         &send_result,
         "suggested the contact to your person, who decides whether to send the request\n",

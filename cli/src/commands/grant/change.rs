@@ -2,8 +2,10 @@
 //! setting it.
 //! Spec: §11, §8.2, §6.9
 
+use messaging_actions::wording::REPLY_WAITS;
 use messaging_ipc::agent_list::AgentList;
 use messaging_ipc::current::call;
+use messaging_ipc::held::SetSendGrant;
 use messaging_ipc::params::consent::SetGrant;
 use messaging_ipc::shapes::Ask;
 use serde_json::json;
@@ -23,32 +25,36 @@ pub(super) async fn edit_grant(
     whom: &str,
     change: impl FnOnce(&mut SetGrant),
 ) -> Result<CliOutput, CliError> {
-    edit_grant_and_agents(context, whom, Some(change), AgentListArgs::default()).await
+    edit_permissions(context, whom, Some(change), AgentListArgs::default(), None).await
 }
 
-/// Changes a grant, the agents that its person is limited to, or both, after one confirmation.
-pub(super) async fn edit_grant_and_agents(
+/// Changes a grant, the agents that its person is limited to, and whether agents `send` there unseen, after one confirmation.
+pub(super) async fn edit_permissions(
     context: &CliContext,
     whom: &str,
     change: Option<impl FnOnce(&mut SetGrant)>,
     agents: AgentListArgs,
+    send: Option<bool>,
 ) -> Result<CliOutput, CliError> {
     let grantee = CliRecipient::parse(whom)?;
     let link = context.connect().await?;
     let subject = grantee.resolve_subject(&link).await?;
     let list = agents.build_list(&link, &subject).await?;
 
+    let send = send.map(|open| SetSendGrant { subject: subject.clone(), open });
+
     let mut grant = fetch_grant(context, &link, subject).await?;
     let changes_grant = change.map(|change| change(&mut grant)).is_some();
-    confirm_and_set(context, &link, changes_grant.then_some(grant), list).await
+    confirm_and_set(context, &link, changes_grant.then_some(grant), list, send).await
 }
 
-/// Previews a grant and a list of agents, asks for confirmation, and sets them.
+/// Previews a grant, a list of agents and a standing yes, asks for confirmation, and sets them.
 pub(super) async fn confirm_and_set(
     context: &CliContext,
     link: &DaemonLink<'_>,
     grant: Option<SetGrant>,
     list: Option<AgentList>,
+    send: Option<SetSendGrant>,
 ) -> Result<CliOutput, CliError> {
     let mut sentences = Vec::new();
     if let Some(grant) = &grant {
@@ -57,6 +63,12 @@ pub(super) async fn confirm_and_set(
                 .await?
                 .sentence,
         );
+        if grant.ask == Some(Ask::Open) && grant.trusted_until.is_none() && grant.trust.is_none() {
+            sentences.push(REPLY_WAITS.to_owned());
+        } else if grant.trusted_until.is_some() || grant.trust == Some(true) {
+            sentences
+                .push("What your agents write to them leaves without your seeing it.".to_owned());
+        }
         // This is only a hint, so its failure must not stop a block.
         if list.is_none()
             && grants::fetch_lists(link, Some(&grant.subject))
@@ -74,6 +86,9 @@ pub(super) async fn confirm_and_set(
             "This does not follow the grant to your other devices: set it there too.".to_owned(),
         );
     }
+    if let Some(send) = &send {
+        sentences.push(describe_send_grant(link, send).await);
+    }
     let preview = sentences.join(" ");
     if !context.confirm(&preview).await? {
         return Ok(CliOutput::declined());
@@ -85,6 +100,10 @@ pub(super) async fn confirm_and_set(
         link.call::<call::GrantAgentsSet>(list).await?;
         document["agentList"] = json!(list);
     }
+    if let Some(send) = &send {
+        link.call::<call::GrantSendSet>(send).await?;
+        document["send"] = json!(if send.open { "open" } else { "review" });
+    }
     if let Some(grant) = &grant {
         document["grant"] = json!(link.call::<call::GrantSet>(grant).await?.grant);
     }
@@ -92,6 +111,21 @@ pub(super) async fn confirm_and_set(
     // Print the preview only with --yes. Otherwise the prompt has already shown it.
     let text = if context.globals.yes { safe_line(&preview) } else { "done".to_owned() };
     Ok(CliOutput::new(document, text + "\n"))
+}
+
+async fn describe_send_grant(link: &DaemonLink<'_>, send: &SetSendGrant) -> String {
+    let whom = match (&send.subject.person, &send.subject.channel) {
+        (Some(person), _) => link.fetch_name(person).await,
+        (None, channel) => format!("#{}", channel.as_ref().map_or("", |name| name.as_str())),
+    };
+    if !send.open {
+        return format!("What your agents write to {whom} waits for you, unless you trust them.");
+    }
+    let readers = if send.subject.person.is_some() { "" } else { ", whoever its members are" };
+    format!(
+        "Every agent on this device can send text and files to {whom} without your seeing them{readers}. \
+         A misled agent could send anything that it can read. This gives {whom} no right to ask your agents."
+    )
 }
 
 /// Sets the level for requests. Trust requires `open`, so any other level ends trust.

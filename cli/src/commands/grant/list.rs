@@ -50,11 +50,18 @@ impl GrantListArgs {
             "No grants. By default in a team, chat messages are accepted and requests wait for \
              your approval.",
         );
-        let names = DisplayNames::of(&link, &(&grants.grants, &lists)).await;
+        let names = DisplayNames::of(&link, &(&grants, &lists)).await;
         for grant in &grants.grants {
             table.add_row(grant_row(context, &names, grant));
         }
-        let mut report = CliOutput::of(&grants, table.render(&context.screen));
+        let open = grants.send.iter().filter(|send| !send.lapsed).map(|send| {
+            let whom = format_subject(&names, &send.subject);
+            format!("Your agents write to {whom} unseen (--send open).\n")
+        });
+        let open: String = open.collect();
+        let has_table = !grants.grants.is_empty() || open.is_empty();
+        let table = if has_table { table.render(&context.screen) } else { String::new() };
+        let mut report = CliOutput::of(&grants, table + &open);
         if !lists.is_empty() {
             report.json["agentLists"] = serde_json::json!(lists);
         }
@@ -74,7 +81,7 @@ impl GrantListArgs {
             let is_blocked = matches!(grant.chat, Some(ChatLevel::Blocked));
             !is_blocked && (lines || grant.agent_mail.is_none() || grant.ask.is_none())
         };
-        if !grants.review.is_empty() {
+        if !grants.review.is_empty() || grants.send.iter().any(|send| send.lapsed) {
             notes.push("Some of your grants have lapsed: see `messaging grant review`.".to_owned());
         } else if grants.grants.iter().any(leaves_open) {
             let realm = if link.is_in_directory().await { "your organisation" } else { "a team" };

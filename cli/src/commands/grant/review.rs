@@ -4,16 +4,22 @@
 use messaging_actions::names::DisplayNames;
 use messaging_ipc::current::call;
 use messaging_ipc::params::consent::ListGrants;
+use messaging_ipc::shapes::Ask;
 
 use super::list::{GrantLevels, format_subject};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
+const OPEN_AGAIN: &str = "These levels no longer apply, so those requests wait for you. `messaging grant set PERSON \
+    --ask open` gives them to your agents again, which have all their tools for them. `--ask request` clears the entry.";
+
 /// List the permissions that have lapsed
 ///
 /// A permission lapses when the device on which you granted it is removed, or when the other person's last device
 /// leaves the team. Blocks never lapse. A new grant for the same person or channel clears the entry.
+///
+/// `--ask open` without trust also lapsed with the upgrade to 0.8.0, because an agent now has all its tools for such a request.
 ///
 /// Examples:
 ///   messaging grant review
@@ -32,7 +38,7 @@ impl GrantReviewArgs {
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "LAPSED"],
             "Nothing to review.",
         );
-        let names = DisplayNames::of(&link, &grants.review).await;
+        let names = DisplayNames::of(&link, &grants).await;
         for item in &grants.review {
             let levels = GrantLevels {
                 chat: item.chat,
@@ -52,6 +58,16 @@ impl GrantReviewArgs {
                 lapsed_at_cell,
             ]);
         }
-        Ok(CliOutput::of(&grants, table.render(&context.screen)))
+        let lapsed = grants.send.iter().filter(|send| send.lapsed).map(|send| {
+            let whom = format_subject(&names, &send.subject);
+            format!("`--send open` for {whom} has lapsed, so your agents' messages wait for you.\n")
+        });
+        let lapsed: String = lapsed.collect();
+        let has_table = !grants.review.is_empty() || lapsed.is_empty();
+        let table = if has_table { table.render(&context.screen) } else { String::new() };
+        let report = CliOutput::of(&grants, table + &lapsed);
+
+        let has_open = grants.review.iter().any(|item| item.ask == Some(Ask::Open));
+        Ok(if has_open { report.with_note(OPEN_AGAIN) } else { report })
     }
 }

@@ -20,8 +20,12 @@ use crate::render::CliOutput;
 /// Levels that you omit are unchanged; `default` resets a level. Agents act on a trusted person's requests without
 /// asking you. Trust ends if you change --ask from `open`.
 ///
+/// With --ask open, your agent gets their requests itself, and has all its tools for them. What it writes back still waits for
+/// you. --send open is for agents that run without you: what they write to this person or channel then leaves unseen.
+///
 /// Examples:
 ///   messaging grant set bob --ask open
+///   messaging grant set bob --send open
 ///   messaging grant set bob --agents shop
 ///   messaging grant set bob --chat muted --agent-mail blocked
 ///   messaging grant set bob --ask open --trusted-until 2027-01-31
@@ -30,7 +34,7 @@ use crate::render::CliOutput;
 /// See also: messaging grant list, messaging grant trust, messaging grant clear
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
-#[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "trust", "trusted_until", "agents", "direction"])]
+#[group(id = "levels", required = true, multiple = true, args = ["chat", "agent_mail", "ask", "send", "trust", "trusted_until", "agents", "direction"])]
 pub(crate) struct GrantSetArgs {
     /// Person, or '#<channel>'
     #[arg(value_name = "SUBJECT", add = ArgValueCompleter::new(complete::rooms))]
@@ -44,6 +48,9 @@ pub(crate) struct GrantSetArgs {
     /// Set the level for messages and tasks sent to your agents
     #[arg(long, value_name = "LEVEL")]
     ask: Option<AskGrantArg>,
+    /// Set whether what your agents on this device write there leaves unseen, or waits for your review
+    #[arg(long, value_name = "LEVEL")]
+    send: Option<SendGrantArg>,
     /// Trust the person for 30 days (needs --ask open; not for channels)
     #[arg(long, conflicts_with = "trusted_until")]
     trust: bool,
@@ -75,6 +82,13 @@ enum AskGrantArg {
     Request,
     No,
     Default,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum SendGrantArg {
+    Open,
+    #[value(alias = "default")]
+    Review,
 }
 
 impl GrantSetArgs {
@@ -120,11 +134,12 @@ impl GrantSetArgs {
                 grant.trusted_until = self.trusted_until;
             }
         };
-        let mut report = change::edit_grant_and_agents(
+        let mut report = change::edit_permissions(
             context,
             &self.subject,
             has_level.then_some(set_levels),
             self.agent_list,
+            self.send.map(|level| level == SendGrantArg::Open),
         )
         .await?;
 

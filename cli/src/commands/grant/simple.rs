@@ -101,7 +101,7 @@ pub(crate) struct GrantTrustArgs {
     span: String,
 }
 
-/// Stop trusting a person; their requests are still delivered, but guarded
+/// Stop trusting a person; their requests and your agents' messages to them wait for you again
 ///
 /// Examples:
 ///   messaging grant untrust bob
@@ -140,8 +140,14 @@ enum OnOffArg {
 impl GrantClearArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let clear = |grant: &mut SetGrant| *grant = empty_grant(grant.subject.clone());
-        change::edit_grant_and_agents(context, &self.subject, Some(clear), AgentListArgs::CLEAR)
-            .await
+        change::edit_permissions(
+            context,
+            &self.subject,
+            Some(clear),
+            AgentListArgs::CLEAR,
+            Some(false),
+        )
+        .await
     }
 }
 
@@ -179,7 +185,12 @@ impl GrantTrustArgs {
 
 impl GrantUntrustArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        change::edit_grant(context, &self.subject, |grant| grant.trusted_until = None).await
+        change::edit_grant(context, &self.subject, |grant| {
+            // With `open`, an agent would still get their requests, and have all its tools for them.
+            let ask = grant.ask.map(|ask| if ask == Ask::Open { Ask::Request } else { ask });
+            change::set_ask_level(grant, ask);
+        })
+        .await
     }
 }
 
@@ -191,7 +202,7 @@ impl GrantDiscoverableArgs {
             discoverable: Some(self.setting == OnOffArg::On),
             ..empty_grant(own_subject)
         };
-        change::confirm_and_set(context, &link, Some(grant), None).await
+        change::confirm_and_set(context, &link, Some(grant), None, None).await
     }
 }
 

@@ -13,6 +13,7 @@ use messaging_ipc::latest::{self, ListRequests, RequestView};
 use messaging_ipc::params::consent::{Answer, AnswerRequest};
 
 use super::confirm::{AnswerConfirmation, confirm_answer};
+use crate::answering::held::HeldMessage;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -33,9 +34,9 @@ pub(super) struct RequestSelectionArgs {
 
 /// Allow one message, task or tool call
 ///
-/// When you allow a colleague's message, your agent may read the files that git tracks and reply. It needs your approval for
-/// anything else. To let the agent do what the message asks, add --act, now or later. The colleague's next message will
-/// wait for your approval again.
+/// A colleague's request then goes to your agent itself, which has all its tools for it. What it writes back still waits until
+/// you have read it. For a draft by a read-only copy, use `messaging allow`. To tell the agent to do what the message asks,
+/// add --act, now or later. The colleague's next message will wait for your approval again.
 ///
 /// When you allow your agent's tool call, the whole call is shown first. Tool calls are allowed one at a time, so --all skips
 /// them. Outside a terminal, messaging must be able to see the parent processes, to check that no agent runs the command.
@@ -68,7 +69,7 @@ const TYPE_IT: &str = "run it in your own terminal, or omit --act.";
 pub(super) enum ApprovalKind {
     #[default]
     Plain,
-    /// `--act`: the agent may do what the request asks, without the guard.
+    /// `--act`: the agent may do what the request asks.
     Act,
     /// `--redacted`: the passages that the judge flagged are removed.
     Redacted,
@@ -95,7 +96,8 @@ pub(super) struct RequestAnswerOptions {
 
 /// Allow a request, and deliver all future requests from this person and their agents
 ///
-/// A later request wakes an idle agent only if you allow it, or after `messaging grant trust`.
+/// Your agent gets those requests itself, and has all its tools for them. What it writes back still waits until you have read
+/// it. A later request wakes an idle agent only if you allow it, or after `messaging grant trust`.
 ///
 /// For a worker's permission prompt, allows the identical call until the worker's work is merged or cleaned. That needs a
 /// terminal, and takes no --all.
@@ -200,31 +202,24 @@ impl RequestBlockArgs {
 impl RequestSelectionArgs {
     /// Previews the answer's effect, asks for confirmation, and sends the answer.
     pub(super) async fn answer(
-        mut self,
+        self,
         context: &CliContext,
         answer: Answer,
         extra: RequestAnswerOptions,
     ) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Some(approval) = self.id.find_approval(&link).await? {
-            match approval.request {
-                _ if extra.approval == ApprovalKind::Redacted => {
-                    return Err(CliError::usage(
-                        "a permission prompt has no redactions",
-                        "omit --redacted.",
-                    ));
-                }
-                // These two answers are about the whole request for which the guard stopped the call.
-                Some(request) if extra.approval == ApprovalKind::Act || answer == Answer::Block => {
-                    self.id = request.into()
-                }
-                _ => {
-                    return super::approval::answer(
-                        context, &link, &approval, answer, self.all, extra,
-                    )
-                    .await;
-                }
+            if extra.approval == ApprovalKind::Redacted {
+                return Err(CliError::usage(
+                    "a permission prompt has no redactions",
+                    "omit --redacted.",
+                ));
             }
+            return super::approval::answer(context, &link, &approval, answer, self.all, extra)
+                .await;
+        }
+        if let Some(held) = HeldMessage::find(&link, &self.id).await? {
+            return answer_held(context, &held, answer, self.all, &extra).await;
         }
         if !extra.answers.is_empty() {
             self.id.find_request(&link).await?;
@@ -245,18 +240,16 @@ impl RequestSelectionArgs {
             self.id.id(&link).await?
         };
         let params = AnswerRequest { id, answer, all: self.all };
-        let follow_ups = match confirm_answer(context, &link, &params, &extra).await? {
-            AnswerConfirmation::Ended(output) => return Ok(output),
-            AnswerConfirmation::AsGiven => None,
+        match confirm_answer(context, &link, &params, &extra).await? {
+            AnswerConfirmation::Declined => return Ok(CliOutput::declined()),
+            AnswerConfirmation::AsGiven => {}
             AnswerConfirmation::Shown(ids) => {
                 return answer_each(context, &link, &ids, answer).await;
             }
-            AnswerConfirmation::FollowUps(are_allowed) => Some(are_allowed),
-        };
+        }
 
         let request = PendingRequestRef::from(id).find_request(&link).await.ok();
         let mut params = latest::AnswerRequest::from(params);
-        params.follow_ups = follow_ups;
         params.act = extra.approval == ApprovalKind::Act;
         params.redacted = extra.approval == ApprovalKind::Redacted;
         let remedy = if params.act { TYPE_IT } else { "run it in your own terminal." };
@@ -286,10 +279,6 @@ impl RequestSelectionArgs {
         let failures = describe_undelivered(&answer_result);
         let text = match answer_result.answered.len() - answer_result.undelivered.len() {
             0 => String::new(),
-            1 if follow_ups == Some(true) => format!(
-                "{done} 1 request, with {}\nTo end the conversation sooner, run `messaging deny {id}`.\n",
-                wording::FOLLOW_UPS
-            ),
             1 if extra.approval == ApprovalKind::Act && context.screen.tty => {
                 format!("{done} 1 request\nTo take that back, run `messaging deny {id}`.\n")
             }
@@ -303,7 +292,7 @@ impl RequestSelectionArgs {
         let report = CliOutput { exit, ..CliOutput::of(&answer_result, text + &failures) };
         // The answered id is no longer valid, so suggest one that is still waiting.
         let mut other_request_ids = match request.as_ref().and_then(request_sender) {
-            Some(sender) if !self.all => waiting_requests_from(&link, sender).await,
+            Some(sender) if !self.all && !params.act => waiting_requests_from(&link, sender).await,
             _ => Vec::new(),
         };
         other_request_ids.retain(|other| *other != id);
@@ -316,6 +305,48 @@ impl RequestSelectionArgs {
             "{more_waiting_note}: give the same answer with `messaging request {verb} {next_request_id} --all`."
         )))
     }
+}
+
+/// Sends or discards one held message. Without `--yes`, the person decides after they have seen it.
+async fn answer_held(
+    context: &CliContext,
+    held: &HeldMessage,
+    answer: Answer,
+    all: bool,
+    extra: &RequestAnswerOptions,
+) -> Result<CliOutput, CliError> {
+    let has_option = all || extra.approval != ApprovalKind::Plain || !extra.answers.is_empty();
+    if has_option || !matches!(answer, Answer::Once | Answer::Decline) {
+        let remedy = "use `messaging allow ID` or `messaging deny ID`, with no option.";
+        return Err(CliError::usage("this is a held message, which you send or discard", remedy));
+    }
+
+    let asks = !context.globals.yes && crate::prompt::can_ask();
+    if asks || answer == Answer::Once {
+        held.show_question(context);
+    }
+    if answer == Answer::Once {
+        if asks {
+            return Ok(held.review(context).await?.into_output());
+        }
+        held.show(context);
+        // Without a terminal, this fails unless --yes was given.
+        context.confirm("Send this message.").await?;
+        return held.send(context, None).await;
+    }
+
+    if asks {
+        held.show(context);
+    }
+    if !context.confirm(&held.describe_discard(context).await?).await? {
+        return Ok(CliOutput::declined());
+    }
+    let output = held.discard(context).await?;
+    Ok(if extra.reason.is_some() {
+        output.with_note("Your reason was not passed on.")
+    } else {
+        output
+    })
 }
 
 /// Gives exactly these requests the same answer. One that fails does not keep the others waiting.

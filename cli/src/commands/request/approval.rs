@@ -49,7 +49,7 @@ pub(super) async fn answer(
 ) -> Result<CliOutput, CliError> {
     let id = approval.id;
     let allow = match answer {
-        Answer::Once if !all || approval.request.is_none() => true,
+        Answer::Once => true,
         Answer::Decline => false,
         Answer::Always if offers_always(approval) && !all => true,
         _ => {

@@ -2,27 +2,33 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::detail::RequestRecipient;
+use messaging_actions::overview::MAILBOX;
 use messaging_core::code::Code;
 use messaging_ipc::current::call;
-use messaging_ipc::latest::{ListRequests, RequestView};
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::held::DraftBasis;
+use messaging_ipc::latest::{HoldCause, ListRequests, RequestView};
+use messaging_ipc::params::consent::{Answer, Subject};
+use messaging_ipc::shapes::Direction;
+use messaging_ipc::share;
 
 use super::answer::{ApprovalKind, RequestAnswerOptions, RequestSelectionArgs};
-use super::{conversation, sender};
+use super::{revoke, sender};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
-use crate::{candidates, complete};
+use crate::{candidates, complete, grants};
 
-/// Allow a colleague's question or task, or your agent's tool call
+/// Decide about a colleague's request, or allow your agent's message or tool call
 ///
-/// The command shows the whole request, and asks you to confirm. If only one request is waiting, you can leave out the id.
+/// For a colleague's request, shows the same menu as `messaging answer`: have a copy of your agent draft the answer, write
+/// one, hand the request to your agent, or deny it. For what your agent has written to a colleague, shows the whole message,
+/// which you send, edit or discard. If only one thing is waiting, you can leave out the id.
 ///
-/// Your agent answers under a guard that is best effort, so allowing a request may show its sender anything that this agent
-/// can read. `messaging answer` and --fresh do not depend on the guard. You are also asked whether to allow up to 10 follow-up questions in the next hour.
-///
-/// In a script, pass the id and --yes. With --yes or --json, follow-up questions are not included.
+/// In a script, pass the id and --yes. That sends a held message. For a request to an agent it starts a draft, which then waits
+/// until you have read it.
 ///
 /// Examples:
 ///   messaging allow
@@ -40,10 +46,10 @@ pub(crate) struct AllowArgs {
     /// Let your agent do what the message asks, such as editing files; also works on a message that you have already allowed
     #[arg(long, conflicts_with = "answers")]
     act: bool,
-    /// Answer from a new conversation that can only read the last commit; your running agent never sees the question
+    /// Draft from the last commit only, without your conversations and uncommitted changes
     #[arg(long, conflicts_with_all = ["always", "act", "answers"])]
     fresh: bool,
-    /// Also let this person's later requests reach an agent that is working (an idle one still waits for you), or let a worker repeat this exact tool call
+    /// Give this request and the person's later ones to your agent, which has all its tools for them (an idle one still waits for you), or let a worker repeat this exact tool call
     #[arg(long, conflicts_with_all = ["act", "answers"])]
     always: bool,
     /// When your agent asks you a question, answer with option numbers or your own words; repeat for each question
@@ -58,11 +64,9 @@ pub(crate) struct AllowArgs {
     restored: bool,
 }
 
-/// Deny a request, or take back your approval of one
+/// Deny a request, discard a held message, or take back an approval
 ///
-/// After you deny a request that you had allowed, your agent can neither read more of it nor answer it, and its follow-ups end.
-///
-/// In an agent's shell, it can only end that agent's own conversations.
+/// After you deny a request that you had given to your agent, the agent can neither read more of it nor answer it.
 ///
 /// Examples:
 ///   messaging deny
@@ -109,8 +113,14 @@ impl AllowArgs {
             self.id,
         )
         .await?;
+        let is_plain = !self.act && !self.always && !self.redacted && self.answers.is_empty();
+        if is_plain && let Some(exchange) = find_colleagues_request(context, &link, &id).await? {
+            let basis = if self.fresh { DraftBasis::Commits } else { DraftBasis::PrivateWork };
+            return crate::answering::allow(context, exchange, basis).await;
+        }
         if self.fresh {
-            return super::fresh::allow(context, &link, &id).await;
+            let why = "only a colleague's question to an agent can get a draft";
+            return Err(CliError::usage(why, "omit --fresh."));
         }
 
         let answer = match id.find_request(&link).await {
@@ -152,10 +162,7 @@ impl DenyArgs {
         };
 
         let link = context.connect().await?;
-        if context.caller().is_agent() {
-            return conversation::end_own(context, &link, id.as_deref()).await;
-        }
-        if let Some(output) = conversation::end_named(context, &link, id.as_deref()).await? {
+        if let Some(output) = revoke::take_back(&link, id.as_deref()).await? {
             return Ok(match reason {
                 Some(_) => {
                     output.with_note("Your reason was not sent. To explain, use `messaging send`.")
@@ -183,6 +190,45 @@ impl DenyArgs {
     }
 }
 
+/// Returns the exchange of a request that gets the menu. A plain approval still applies to the others: the person's own
+/// messages, those that an offer, a share or a script's mailbox gets, and a trusted colleague's that were stopped.
+async fn find_colleagues_request(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    id: &PendingRequestRef,
+) -> Result<Option<OpenExchange>, CliError> {
+    let Ok(request) = id.find_request(link).await else { return Ok(None) };
+    let (RequestView::Message(held) | RequestView::Task(held)) = &request else { return Ok(None) };
+    let overview = super::show::read_overview(context, link, &request).await?;
+    let exchange =
+        overview.attention.exchanges.iter().flatten().find(|exchange| exchange.id == held.id);
+    let Some(exchange) = exchange.filter(|exchange| exchange.direction == Direction::In) else {
+        return Ok(None);
+    };
+    if overview.is_me(&held.person) || held.reasons().cause == Some(HoldCause::RemovedDevice) {
+        return Ok(None);
+    }
+
+    let client = overview.session(&held.to).and_then(|session| session.client.as_ref());
+    let gets_menu = match overview.request_recipient(held) {
+        RequestRecipient::Person => {
+            held.to.as_str() == MAILBOX && exchange.question.is_some() && !context.globals.yes
+        }
+        RequestRecipient::Offer => false,
+        RequestRecipient::Agent
+            if client.is_some_and(|kind| kind.as_str() == share::CLIENT_KIND) =>
+        {
+            false
+        }
+        RequestRecipient::Agent => {
+            let subject = Subject { person: Some(held.person.clone()), channel: None };
+            let has_others = held.chain.as_ref().is_some_and(|chain| chain.depth > 1);
+            has_others || grants::fetch_grant(context, link, subject).await?.trusted_until.is_none()
+        }
+    };
+    Ok(gets_menu.then(|| exchange.clone()))
+}
+
 /// Offers to take back the only approval, if no request is waiting.
 async fn take_back_only_approval(
     context: &CliContext,
@@ -195,7 +241,7 @@ async fn take_back_only_approval(
     {
         return Ok(None);
     }
-    let allowed = conversation::list_allowed(link).await;
+    let allowed = revoke::list_allowed(link).await;
     let Some((_, description)) = allowed.first() else { return Ok(None) };
 
     let question = format!("Take back your approval for {}", crate::render::safe_line(description));
@@ -203,7 +249,7 @@ async fn take_back_only_approval(
     if !context.confirm(&question).await? {
         return Ok(Some(CliOutput::declined()));
     }
-    conversation::end_named(context, link, Some(id.as_str())).await
+    revoke::take_back(link, Some(id.as_str())).await
 }
 
 /// Returns the given id, or that of the only request, or the only one of the named agent or person.
@@ -243,15 +289,15 @@ async fn given_or_only_request(
     }
     candidates::require_terminal(verb)?;
 
-    let mut waiting_requests = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
-    // A call that the guard stopped stands for its request.
-    waiting_requests
-        .requests
-        .retain(|request| prompts.iter().all(|prompt| prompt.request != Some(request.id())));
+    let waiting_requests = link.call::<call::RequestList>(&ListRequests::WAITING).await?;
     let names = link.fetch_display_names(&waiting_requests).await;
     let describe_request = |request: &RequestView| match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            format!("{}: {}", names.format_address(&held.address), held.preview.as_untrusted())
+            let who = match held.reasons().outgoing_to {
+                Some(to) => format!("to {}", to.as_untrusted()),
+                None => names.format_address(&held.address),
+            };
+            format!("{who}: {}", held.preview.as_untrusted())
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => "a new contact".to_owned(),
     };

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use messaging_actions::detail::held_message;
 use messaging_actions::names::{DisplayNames, format_requester};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
@@ -17,7 +18,8 @@ use crate::render::{
 
 /// List the requests that are waiting for your approval
 ///
-/// Messages and tasks for your agents come first, oldest on top. Message requests follow, then your agents' contact
+/// Messages and tasks for your agents come first, oldest on top. What your agents have written to colleagues follows,
+/// then message requests, then your agents' contact
 /// suggestions and their permission prompts.
 ///
 /// A terminal also shows delivered mail that wakes its agent only if you allow it. Piped output leaves that mail out,
@@ -44,7 +46,7 @@ impl RequestListArgs {
             .requests
             .iter()
             .cloned()
-            .partition(|request| held_ids.contains(&request.id()) || is_stopped(request));
+            .partition(|request| held_ids.contains(&request.id()));
         if !context.screen.tty {
             waiting_requests.requests.clone_from(&requests);
         }
@@ -103,21 +105,9 @@ impl RequestListArgs {
         if !context.screen.tty {
             return Ok(report);
         }
-        let mut hints = answer_hints(!waiting_requests.requests.iter().all(is_stopped), &approvals);
-        if waiting_requests.requests.iter().any(is_stopped) {
-            hints.push(
-                "To decide on a whole request for which the guard stopped a call, see `messaging \
-                 request show ID`, and answer with `messaging allow ID --act` or `messaging deny \
-                 ID`."
-                    .to_owned(),
-            );
-        }
+        let hints = answer_hints(!waiting_requests.requests.is_empty(), &approvals);
         Ok(if hints.is_empty() { report } else { report.with_note(hints.join("\n")) })
     }
-}
-
-pub(super) fn is_stopped(request: &RequestView) -> bool {
-    matches!(request, RequestView::Message(held) | RequestView::Task(held) if held.is_stopped())
 }
 
 const ALL_ANSWERS: &str = "`messaging allow ID [--always]` or `messaging deny ID`";
@@ -147,6 +137,7 @@ fn answer_hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
 /// message check) held it.
 fn warnings(request: &RequestView) -> (Option<PeerText>, Option<&PeerText>) {
     let (flags, reason) = match request {
+        _ if held_message(request).is_some() => return (None, None),
         RequestView::Message(held) | RequestView::Task(held) => (&held.flags, held.reason.as_ref()),
         RequestView::Contact { flags, .. } => (flags, None),
         RequestView::Suggestion { .. } => return (None, None),
@@ -170,11 +161,15 @@ fn request_row(
     request: &RequestView,
 ) -> [TableCell; 6] {
     let held_request_row = |kind, ask: &HeldAsk| {
+        let recipient = match ask.reasons().outgoing_to {
+            Some(to) if ask.reasons().is_held_message() => to.one_line(400),
+            _ => ask.to.to_string(),
+        };
         [
             TableCell::id(ask.id),
             TableCell::new(kind),
             TableCell::id(names.format_address(&ask.address)),
-            TableCell::new(ask.to.as_str()),
+            TableCell::new(recipient),
             TableCell::new(format_past_time(&context.screen, ask.held_at)),
             TableCell::from_peer_text(&add_truncation_ellipsis(&ask.preview)),
         ]

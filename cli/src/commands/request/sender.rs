@@ -38,6 +38,15 @@ pub(super) async fn only_request_from(
         {
             Some((held.id, held.preview.as_untrusted().to_owned()))
         }
+        RequestView::Message(held) | RequestView::Task(held)
+            if held.reasons().is_held_message()
+                && held.reasons().outgoing_to.is_some_and(|to| {
+                    to.as_untrusted() == typed
+                        || to.as_untrusted().split('/').next() == Some(&typed)
+                }) =>
+        {
+            Some((held.id, format!("to {typed}: {}", held.preview.as_untrusted())))
+        }
         RequestView::Contact { person, .. } if *person == sender => {
             Some((request.id(), "a new contact".to_owned()))
         }

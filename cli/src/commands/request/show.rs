@@ -2,16 +2,17 @@
 //! Spec: §11, §6.9
 
 use std::borrow::Borrow as _;
+use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::overview::DeviceOverview;
 use messaging_core::jcs;
-use messaging_core::peer_text::PeerText;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::RequestView;
 use messaging_ipc::params::consent::GetRequest;
 
+use crate::answering::held::HeldMessage;
 use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -23,7 +24,8 @@ use crate::screen::OutputSettings;
 /// Show a request that is waiting for your approval
 ///
 /// Shows everything that the agent would get: the whole text, data, links, and each file's name and size. Of a
-/// permission prompt it shows the tool, the folder and the whole input.
+/// permission prompt it shows the tool, the folder and the whole input. Of a held message it shows all that its recipient
+/// would get.
 ///
 /// Examples:
 ///   messaging request show 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D
@@ -36,11 +38,22 @@ pub(crate) struct RequestShowArgs {
     /// Request id, or its last four or more characters
     #[arg(value_name = "ID", add = ArgValueCompleter::new(complete::requests))]
     id: PendingRequestRef,
+    /// Save the files of a held message in this folder
+    #[arg(long, value_name = "DIR")]
+    save: Option<PathBuf>,
 }
 
 impl RequestShowArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
+        if let Some(folder) = &self.save {
+            let request = self.id.find_request(&link).await?;
+            let held = HeldMessage::find(&link, &self.id).await?.ok_or_else(|| {
+                CliError::usage("only a held message's files can be saved here", "omit --save.")
+            })?;
+            return Ok(CliOutput::of(&request, held.save_files(context, folder).await?));
+        }
+
         let screen = &context.screen;
         let render = |detail| render_detail(screen, &detail) + &render_choices(screen, &detail);
         if let Some(approval) = self.id.find_approval(&link).await? {
@@ -74,11 +87,15 @@ pub(super) async fn report_request(
 ) -> Result<CliOutput, CliError> {
     let names = link.fetch_display_names(request).await;
     let mut document = jcs::to_value(request).unwrap_or_default();
-    let mut full_text = PeerText::default();
+    let mut content = None;
     if let RequestView::Message(held) | RequestView::Task(held) = request {
-        full_text = link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?.released.text;
-        document["text"] = full_text.as_untrusted().into();
+        let whole =
+            content.insert(link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?);
+        document["text"] = whole.text.as_untrusted().into();
+        if let Some(question) = &whole.question {
+            document["question"] = question.as_untrusted().into();
+        }
     }
-    let detail = ItemDetail::of_request(&names, request, Some(&full_text));
+    let detail = ItemDetail::of_request(&names, request, content.as_ref());
     Ok(CliOutput::new(document, render_detail(screen, &detail)))
 }

@@ -224,7 +224,7 @@ async fn activate(
         SharesFile::remove(&home, |id, _| id == params.settings)?;
         let fault = fault.with_remedy_for_code(
             Code::Refused,
-            "answer other people's questions with `messaging allow --fresh`.",
+            "answer other people's questions with `messaging answer`.",
         );
         return Err(
             fault.with_remedy_for_code(Code::InvalidState, "choose another name with --name.")

@@ -69,7 +69,7 @@ impl TaskReplyArgs {
             )
             .await?;
         let send_params = offer::build_reply(&task, msg::Send::new(mailbox_key, to, parts));
-        let sent = link.call::<MsgSend>(&send_params.into()).await;
+        let sent = link.call::<MsgSend>(&send_params).await;
         let send_result = sent.map_err(|fault| {
             sending::explain_unknown_outcome(fault, None, sending::CHECK_SENT).with_remedy_for_code(
                 Code::InvalidState,

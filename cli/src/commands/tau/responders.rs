@@ -72,6 +72,7 @@ impl TauExposeArgs {
             sub: name.clone(),
             session: self.session,
             wake: self.wake,
+            confirmed: true,
             argv: check_command(context, self.argv)?,
             to,
         };
@@ -81,7 +82,7 @@ impl TauExposeArgs {
         let sentence = match (&exposed_sub.session, &exposed_sub.argv) {
             (Some(agent), _) => Some(format!(
                 "Give messages from {audience_text} for /{sub} to the agent {agent}. Each of them can then put text before that agent. \
-                 With our hooks it may then only read tracked files and answer; without them it has all its tools."
+                 It has all its tools, and its replies leave without your seeing them."
             )),
             (None, argv) => argv.as_ref().map(|argv| {
                 format!(
@@ -191,7 +192,13 @@ fn exposed_table(context: &CliContext, exposed: &[ExposedSubTau]) -> CliOutput {
     for one in exposed {
         let responder = one.session.as_ref().map_or_else(
             || one.argv.clone().unwrap_or_default().join(" "),
-            |agent| format!("me/{agent}"),
+            |agent| {
+                if one.confirmed {
+                    format!("me/{agent}")
+                } else {
+                    format!("you, until you expose me/{agent} again")
+                }
+            },
         );
         table.add_row([
             TableCell::id(&one.sub),

@@ -7,7 +7,6 @@ mod cases;
 mod clients;
 mod endpoint;
 mod ledger;
-mod markers;
 mod messages;
 mod oracle;
 mod settings;
@@ -170,10 +169,6 @@ impl AccessSim {
 
     /// Sets a case's limit. A mixed case also sets another, and may lift the first or restart the desk.
     fn change_rules(&mut self, message: usize, limit: Limit, is_mixed: bool) {
-        // An exposure concerns only guarded senders.
-        if limit == Limit::Exposed {
-            self.set_limit(Limit::Untrusted);
-        }
         self.set_limit(limit);
         self.ledger.note_limits(message);
         if !is_mixed {

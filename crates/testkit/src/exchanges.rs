@@ -125,7 +125,9 @@ impl ExchangeSim {
                 }
             }
 
-            let sent = &self.team.must(ASKER, "msg.send", params)["results"][0];
+            let result = self.team.must(ASKER, "msg.send", params);
+            self.allow_if_held(ASKER, &result);
+            let sent = &result["results"][0];
             self.open
                 .extend(sent["taskId"].as_str().or(sent["envelopeId"].as_str()).map(str::to_owned));
         }
@@ -197,7 +199,7 @@ impl ExchangeSim {
         match exchange.next_step() {
             Some(ExchangeStep::Allow) => {
                 let answer = if self.rng.chance(80) {
-                    json!({"id": exchange.id, "answer": "once", "followUps": self.rng.chance(50)})
+                    json!({"id": exchange.id, "answer": "once"})
                 } else {
                     json!({"id": exchange.id, "answer": "decline"})
                 };

@@ -33,6 +33,7 @@ pub mod exchanges;
 pub mod hosting;
 pub mod large_directory;
 pub mod lifecycle_sim;
+mod markers;
 pub mod network;
 pub mod profile;
 pub mod programs;

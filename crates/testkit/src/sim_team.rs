@@ -220,6 +220,15 @@ impl SimTeam {
         response["result"].take()
     }
 
+    /// Runs a query for one column of text on a device.
+    pub(crate) fn texts(&mut self, device: usize, sql: &str) -> Vec<String> {
+        let Some(rows) = self.world.daemons()[device].rows() else { return Vec::new() };
+        rows.rows(sql, (), |row| row.get(0)).unwrap_or_else(|error| {
+            self.violations.push(format!("query: {sql}: {error:?}"));
+            Vec::new()
+        })
+    }
+
     /// Runs a query that counts rows on a device.
     pub(crate) fn count(&self, device: usize, sql: &str) -> Option<i64> {
         self.world.daemons().get(device)?.rows()?.row(sql, (), |row| row.get(0)).ok()?

@@ -1,24 +1,26 @@
 //! Generated stories about one agent: Ada and Bob's laptop write to it, it answers, and Bob changes his mind.
 //!
-//! After each step, the oracle says who may have which text, what guards a turn, what wakes the agent and which
-//! answer leaves. `properties` adds the checks that need no oracle. A failing story shrinks before it is reported.
+//! After each step, the oracle says who may have which text, what wakes the agent and which answer leaves.
+//! `properties` adds the checks that need no oracle. In a second story the agent writes through every method and field,
+//! and `disclosure` checks what Ada gets of that. With a trace, a failing story shrinks first.
 
 mod agent;
+mod disclosure;
 mod methods;
 mod oracle;
 mod people;
 mod properties;
-mod schedule;
 mod step;
 mod window;
+mod writing;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use messaging_ipc::latest::GuardedSender;
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngSeed, TestRunner};
 use serde_json::{Value, json};
 
+use self::disclosure::Disclosures;
 pub use self::methods::methods_without_step;
 use self::oracle::Oracle;
 use self::step::{Author, Step};
@@ -39,32 +41,64 @@ const STEP_MS: u64 = 35_000;
 /// Long enough for a message, its receipts and a presence.
 const SETTLE_MS: u64 = 2_500;
 
-/// Runs a seed, and returns its report with the methods that it called. Every fourth seed uses a key directory.
+/// Runs a seed's story of exchanges, and returns its report with the methods that it called. Every fourth seed uses a
+/// key directory.
 #[must_use]
 pub fn run(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<String>) {
+    let Some((steps, revocation)) = draw(seed, &(step::story(), step::revocation())) else {
+        return report_no_story(seed);
+    };
+    let (mut report, called) = play_and_report(seed, steps, trace);
+    report.violations.extend(properties::order_gives_no_rights(seed, &revocation));
+    (report, called)
+}
+
+/// Like [`run`], for the story in which the agent writes markers. The report's `lines` are the markers that Ada got.
+#[must_use]
+pub fn run_writing(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<String>) {
+    match draw(seed, &step::writing_story()) {
+        Some(steps) => play_and_report(seed, steps, trace),
+        None => report_no_story(seed),
+    }
+}
+
+fn draw<S: Strategy>(seed: u64, strategy: &S) -> Option<S::Value> {
     let config =
         Config { rng_seed: RngSeed::Fixed(seed), failure_persistence: None, ..Config::default() };
-    let mut runner = TestRunner::new(config);
-    let mut report = SimReport { seed, ..SimReport::default() };
-    let Ok(plan) = (step::story(), step::revocation()).new_tree(&mut runner) else {
-        report.violations.push("no story was generated".to_owned());
-        return (report, BTreeSet::new());
-    };
-    let (steps, revocation) = plan.current();
+    Some(strategy.new_tree(&mut TestRunner::new(config)).ok()?.current())
+}
 
+fn report_no_story(seed: u64) -> (SimReport, BTreeSet<String>) {
+    let violations = vec!["no story was generated".to_owned()];
+    (SimReport { seed, violations, ..SimReport::default() }, BTreeSet::new())
+}
+
+fn play_and_report(
+    seed: u64,
+    mut steps: Vec<Step>,
+    trace: Option<fn(&str)>,
+) -> (SimReport, BTreeSet<String>) {
     let story = Story::play(seed, &steps, None);
-    report.steps = story.team.world.steps();
-    report.lasted = story.team.world.now();
-    report.promised = story.oracle.messages.len();
-    report.arrived = story.oracle.messages.iter().filter(|message| message.is_read).count();
+    let mut report = SimReport {
+        seed,
+        steps: story.team.world.steps(),
+        lasted: story.team.world.now(),
+        promised: story.oracle.messages.len(),
+        arrived: story.oracle.messages.iter().filter(|message| message.is_read).count(),
+        lines: story.disclosures.disclosed.len(),
+        ..SimReport::default()
+    };
+
     if let Some(violation) = story.violation() {
-        let shortest = shrink(seed, &steps[..story.played], kind_of(violation));
-        let replay = Story::play(seed, &shortest, trace);
-        report
-            .violations
-            .push(format!("{} after {shortest:?}", replay.violation().unwrap_or(violation)));
+        steps.truncate(story.played);
+        let mut replay = None;
+        if trace.is_some() {
+            steps = shrink(seed, &steps, kind_of(violation));
+            replay = Some(Story::play(seed, &steps, trace));
+        }
+        let violation = replay.as_ref().and_then(Story::violation).unwrap_or(violation);
+        report.violations.push(format!("{violation} after {steps:?}"));
     }
-    report.violations.extend(properties::order_gives_no_rights(seed, &revocation));
     (report, story.team.called)
 }
 
@@ -93,8 +127,7 @@ struct Story {
     team: SimTeam,
     oracle: Oracle,
     window: Window,
-    /// The hooks' files: each guarded conversation, with its sender.
-    guards: BTreeMap<usize, GuardedSender>,
+    disclosures: Disclosures,
     /// The result of sending each of the oracle's messages.
     sent: Vec<Value>,
     /// The envelope of the last mail that Ada got from the agent.
@@ -109,7 +142,7 @@ impl Story {
             team: SimTeam::with_devices(seed, seed % 4 == 3, &devices),
             oracle: Oracle::default(),
             window: Window::default(),
-            guards: BTreeMap::new(),
+            disclosures: Disclosures::default(),
             sent: Vec::new(),
             last_answer: Value::Null,
             played: 0,
@@ -125,6 +158,8 @@ impl Story {
                 json!({"subject": {"person": person}, "ask": ask}),
             );
         }
+        let channel = json!({"name": writing::CHANNEL, "persons": [story.team.persons[ADA]]});
+        story.team.must(DESK, "channel.create", channel);
         story.team.advance(STEP_MS);
         story
     }
@@ -132,6 +167,9 @@ impl Story {
     /// Plays steps until the first violation, and ends with the checks that follow every story.
     fn play(seed: u64, steps: &[Step], trace: Option<fn(&str)>) -> Self {
         let mut story = Self::new(seed);
+        if steps.iter().any(|step| matches!(step, Step::WriteMarkers(..) | Step::Draft(_))) {
+            story.team.world.start_tap();
+        }
         if let Some(trace) = trace {
             story.team.world.set_trace(trace);
         }
@@ -143,14 +181,16 @@ impl Story {
             story.take_step(*step);
             story.played += 1;
         }
-        story.check_that_allowed_mail_arrives();
+        if !story.sent.is_empty() {
+            story.check_that_allowed_mail_arrives();
+        }
         story
     }
 
     fn take_step(&mut self, step: Step) {
         self.team.world.note(|| format!("STEP {step:?}"));
         let began = self.team.world.now();
-        let follow_ups = self.allowed_follow_ups();
+        let had_yes = self.may_send_unseen(true);
         match step {
             Step::Write(author, kind) => self.write(author, kind),
             Step::Reply(reply) => self.reply(reply),
@@ -169,8 +209,10 @@ impl Story {
             Step::Answer(pick, style) => self.answer(pick, style),
             Step::AskAda => self.ask_ada(),
             Step::Why => self.call_why(),
-            Step::WriteToBob(kind) => self.write_to_bob(kind),
-            Step::Expose => self.expose(),
+            Step::WriteMarkers(writer, route) => self.write_markers(writer, route),
+            Step::Draft(basis) => self.draft(basis),
+            Step::Review(pick, verdict) => self.review(pick, verdict),
+            Step::SendGrant(grant, is_open) => self.set_send_grant(grant, is_open),
             Step::Clear => self.clear(),
             Step::Close => self.close_window(),
             Step::Open => self.open_window(self.oracle.conversations.len()),
@@ -181,11 +223,7 @@ impl Story {
 
         self.oracle.apply_rules();
         self.check_waiting_mail();
-        if !matches!(step, Step::Allow(..) | Step::Resume | Step::Restart(_))
-            && self.allowed_follow_ups() > follow_ups
-        {
-            self.fail("extended", format!("{step:?} added follow-ups"));
-        }
+        self.check_disclosures(had_yes || self.may_send_unseen(true));
     }
 
     fn violation(&self) -> Option<&str> {

@@ -9,6 +9,8 @@ use messaging_testkit::profile::SimProfile;
 use messaging_testkit::scenario::SimReport;
 use messaging_testkit::world::SealingKeyKind::{Classical, Hybrid};
 use messaging_testkit::world::{SealingCoverageCase, SimMisbehaviorKind};
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Runs seeds on every processor.
@@ -178,16 +180,8 @@ fn access_rules_hold_wherever_a_message_waits() {
         ShareList,
         Judge,
     ];
-    let incoming = [
-        AskRequest,
-        AgentMail,
-        FreeReplies,
-        PassedOnList,
-        OfferDevices,
-        OfferAgents,
-        OfferTrust,
-        Exposure,
-    ];
+    let incoming =
+        [AskRequest, AgentMail, FreeReplies, PassedOnList, OfferDevices, OfferAgents, OfferTrust];
     for (side, only) in [(Side::In, &incoming[..]), (Side::Out, &[SenderScope])] {
         for rule in both.iter().chain(only) {
             let is_exercised = runs.iter().any(|run| run.exercised.contains(&(*rule, side)));
@@ -202,10 +196,24 @@ fn access_rules_hold_wherever_a_message_waits() {
     let failed = violations(stories.iter().map(|(report, _)| report));
     assert!(failed.is_empty(), "{failed}again: simulate --stories --seed N --trace");
 
-    let called =
-        runs.into_iter().map(|run| run.called).chain(stories.into_iter().map(|(_, called)| called));
+    let stories = stories.into_iter().map(|(_, called)| called).chain([WRITING.1.clone()]);
+    let called = runs.into_iter().map(|run| run.called).chain(stories);
     let missing = messaging_testkit::stories::methods_without_step(&called.flatten().collect());
     assert_eq!(missing, [""; 0], "give each a step, or a reason in stories/methods.rs");
+}
+
+/// The reports of the stories in which an agent writes markers, and the methods that they called.
+static WRITING: LazyLock<(Vec<SimReport>, BTreeSet<String>)> = LazyLock::new(|| {
+    let stories = run(0..24, |seed| messaging_testkit::stories::run_writing(seed, None));
+    let (reports, called): (_, Vec<_>) = stories.into_iter().unzip();
+    (reports, called.into_iter().flatten().collect())
+});
+
+#[test]
+fn a_colleague_gets_no_byte_of_an_agents_that_was_neither_shown_nor_under_a_lasting_yes() {
+    let failed = violations(WRITING.0.iter());
+    assert!(failed.is_empty(), "{failed}again: simulate --writing --seed N --trace");
+    assert!(WRITING.0.iter().map(|report| report.lines).sum::<usize>() > 1_000);
 }
 
 #[test]
@@ -220,7 +228,7 @@ fn devices_that_were_away_read_the_same_in_teams_and_directories() {
 
 #[test]
 fn every_open_exchange_is_in_one_list_and_its_step_moves_it_on() {
-    let mut states = std::collections::BTreeSet::new();
+    let mut states = BTreeSet::new();
     for seed in 0..6 {
         let (report, reached) = messaging_testkit::exchanges::run(seed, None);
         assert_eq!(report.violations, [""; 0], "simulate --exchanges --seed {seed}");

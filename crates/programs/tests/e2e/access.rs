@@ -134,10 +134,10 @@ fn an_agents_shell_has_the_limits_of_its_tools() {
     alice.ok(&["send", "bob", "a private line"]);
     wait("the line", || bob.ok(&["chat", "alice"]).contains("a private line").then_some(()));
 
-    for to in ["'#plans'", "alice"] {
-        let ran = harness.shell(&format!("messaging send {to} hello"));
-        assert_eq!(ran.failure(), failure(5, "forbidden"), "{to}");
-    }
+    assert_eq!(harness.shell("messaging send '#plans' hello").failure(), failure(5, "forbidden"));
+    // A colleague's name stands for their mailbox, and not for the chat with them.
+    let sent = harness.shell("messaging send alice hello");
+    assert!(sent.stdout.contains("alice/cli@laptop"), "{sent:?}");
     assert!(!bob.ok(&["chat", "#plans"]).contains("hello"));
     let absent = harness.shell("messaging send api hello");
     assert!(absent.stderr.contains("as me/NAME or PERSON/NAME"), "{absent:?}");

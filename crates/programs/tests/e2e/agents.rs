@@ -224,6 +224,8 @@ fn two_servers_of_one_name_are_two_sessions_and_a_daemon_that_comes_back_is_foun
 #[test]
 fn an_ask_that_waits_for_its_person_is_done_once_it_is_allowed() {
     let (fixture, alice, bob) = E2eFixture::strangers();
+    alice.welcome("bob");
+    bob.let_agents_write_to("alice");
     let mut planner = TestMcpAgent::start(&fixture, &alice, "planner");
     // Bob answers in his own terminal, whose processes are not descendants of the harness.
     let (_harness, mut worker) = crate::shells::MockHarness::start(&fixture, &bob, "worker");

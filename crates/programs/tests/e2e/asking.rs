@@ -83,9 +83,6 @@ fn a_question_ends_when_its_task_does_when_a_person_holds_it_and_when_nobody_is_
     let said = document(&ended);
     assert_eq!((ended.status, &said["outcome"]), (0, &json!("reply")), "{ended:?}");
     assert_eq!(said["task"]["status"]["state"], "TASK_STATE_COMPLETED", "{said}");
-
-    let person = alice.run(&["ask", "bob", "x"]);
-    assert_eq!(person.failure().1, "invalid_request");
 }
 
 #[test]
@@ -95,9 +92,9 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
     let ask = |text| {
         PtyProcess::start(command(alice.home(), &["ask", "bob/shop", text]), 200, 24).unwrap()
     };
-    let allow = |list: &str, flags: &[&str]| {
+    let allow = |list: &str, answer: &str| {
         let request = wait("the request", || bob.json(&["request", "list"])[list].get(0).cloned());
-        bob.ok(&[&["allow", request["id"].as_str().unwrap(), "--yes"], flags].concat());
+        bob.ok(&["request", answer, request["id"].as_str().unwrap(), "--yes"]);
     };
 
     assert!(bob.run(&["agents", "describe", "shop", "The API"]).stderr.contains("The relay"));
@@ -105,7 +102,7 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
 
     let mut terminal = ask("Which port?");
     terminal.wait_for_text("Waiting for the recipient to answer or allow").unwrap();
-    allow("requests", &["--always"]);
+    allow("requests", "always");
     terminal.wait_for_text("The recipient has accepted").unwrap();
     let mut sent = PtyProcess::start(command(alice.home(), &["sent"]), 200, 24).unwrap();
     sent.wait_for_text("allowed").unwrap();
@@ -129,7 +126,7 @@ fn ask_in_a_terminal_shows_the_approval_a_question_back_and_a_closed_window() {
 
     let status = bob.run(&["status"]).stdout;
     assert_eq!(status.matches("And in tests?").count(), 1, "{status}");
-    allow("delivered", &[]);
+    allow("delivered", "once");
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let manifest: Value =
         serde_json::from_slice(&fs::read(to.join("manifest.json")).unwrap()).unwrap();
     assert_eq!(manifest["files"], taken["files"]);
-    assert_eq!(manifest["storeSchema"], 13);
+    assert_eq!(manifest["storeSchema"], 14);
     assert!(!alice.home().join("run/snapshot").exists(), "the command let it go");
 
     let keys: Value =

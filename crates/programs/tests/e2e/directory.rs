@@ -138,7 +138,8 @@ fn persons_of_a_directory_find_each_other_write_and_share_a_channel_and_their_ag
     alice.ok(&["send", "#ops", "Deploying now."]);
     arrives(&bob, "#ops", "Deploying now.");
 
-    bob.ok(&["grant", "set", "alice", "--ask", "open", "--yes"]);
+    bob.ok(&["grant", "set", "alice", "--ask", "open", "--send", "open", "--yes"]);
+    alice.ok(&["grant", "set", "bob", "--send", "open", "--yes"]);
     let mut planner = fixture.agent(&alice, "planner");
     let mut worker = fixture.agent(&bob, "worker");
     let found = planner.call("contacts", json!({"query": "bo"}));

@@ -146,7 +146,7 @@ impl E2eFixture {
         machine
     }
 
-    /// Like `stranger`, but also allows agent requests in both directions.
+    /// Like `stranger`, but also lets agents ask and write in both directions.
     pub(crate) fn guest(&self, admin: &E2eDevice, person: &str, label: &str) -> E2eDevice {
         let machine = self.stranger(admin, person, label);
         admin.welcome(person);
@@ -259,16 +259,24 @@ impl E2eDevice {
             .unwrap_or_else(|error| panic!("{method}: {error}"))
     }
 
-    /// Waits until this device knows `person`, then allows requests from their agents. Your own
-    /// agents need no grant.
+    /// Waits until this device knows `person`, then allows requests from their agents, and lets its own write to them
+    /// unseen. Your own agents need no grant.
     pub(crate) fn welcome(&self, person: &str) {
         let mut ipc = self.ipc();
         let open = json!({"subject": {"person": person}, "ask": "open"});
-        wait(person, || match ipc.call("grant.set", &open).unwrap() {
-            Ok(_) => Some(()),
-            Err(refused) if refused.code == "invalid_request" => Some(()),
+        let is_colleague = wait(person, || match ipc.call("grant.set", &open).unwrap() {
+            Ok(_) => Some(true),
+            Err(refused) if refused.code == "invalid_request" => Some(false),
             Err(_) => None,
         });
+        if is_colleague {
+            self.let_agents_write_to(person);
+        }
+    }
+
+    /// Gives a standing yes for what this device's agents write to `person`.
+    pub(crate) fn let_agents_write_to(&self, person: &str) {
+        self.ok(&["grant", "set", person, "--send", "open", "--yes"]);
     }
 
     /// Allows requests from the agents of every team member.

@@ -25,6 +25,8 @@ mod disks;
 mod files;
 mod groups;
 mod harness;
+#[cfg(target_os = "linux")]
+mod held;
 mod homes;
 mod hooks;
 mod init;

@@ -54,7 +54,7 @@ fn the_command_hears_of_each_kind_without_text_and_nothing_of_chatter_or_muted_p
     bob.ok(&["grant", "set", "alice", "--chat", "open", "--ask", "request", "--yes"]);
     let _api = bob.agent_known_to(&alice, "bob/api@desk");
     alice.ok(&["task", "send", "bob/api@desk", "secret task"]);
-    expect("request", "alice/cli asks for your approval (messaging answer, or allow)");
+    expect("request", "alice/cli asks for your approval (messaging answer)");
 
     fixture.guest(&alice, "bob", "phone");
     expect("alarm", "An alert needs your attention");

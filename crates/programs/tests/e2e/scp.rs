@@ -140,6 +140,7 @@ fn native_agents_and_endpoints_reach_each_other() {
 #[test]
 fn strangers_message_awaits_approval_through_the_hold_methods() {
     let (_fixture, alice, bob) = E2eFixture::strangers();
+    alice.welcome("bob");
     let here = ScpTestServer::start(&alice, "scp/1");
     let there = ScpTestServer::start(&bob, "scp/1");
     let mut lead = here.claim("lead");

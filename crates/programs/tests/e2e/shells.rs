@@ -157,7 +157,9 @@ fn an_agent_writes_to_its_person_and_to_named_people_but_reads_neither_chat() {
     let line = |to: &str| json!({"to": to, "text": format!("a line for {to}")});
     plain.call("send", line("me"));
     assert!(bob.ok(&["chat", "me"]).contains("a line for me"));
-    assert_eq!(plain.refusal("send", line("alice")).as_deref(), Some("forbidden"));
+    alice.ok(&["inbox"]);
+    bob.knows("alice/cli@laptop");
+    assert_eq!(plain.call("send", line("alice"))["to"], "alice/cli@laptop");
     allowed.call("send", line("alice"));
     wait("the line", || alice.ok(&["chat", "bob"]).contains("a line for alice").then_some(()));
     for with in ["me", "alice"] {

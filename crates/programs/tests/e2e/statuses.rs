@@ -154,19 +154,24 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
         ("news.wait", json!({"key": key}), None),
         ("caller.check", json!({"ancestors": []}), None),
         ("news.dismiss", json!({"key": key}), None),
-        ("guard.exposure", json!({"key": key}), None),
+        ("session.cleared", json!({"key": key}), None),
         ("why.check", json!({"key": key}), None),
-        ("followUps.end", json!({"key": key}), None),
+        ("held.get", json!({"key": key, "id": id}), no_session),
+        (
+            "held.confirm",
+            json!({"key": key, "id": id, "shown": {"to": "bob", "text": "x"}}),
+            no_session,
+        ),
         ("window.lines", json!({"key": "a-key-that-nobody-has-registered"}), no_session),
         ("form.open", json!({"key": "a-key-that-nobody-has-registered"}), no_session),
         (
             "form.confirm",
-            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}),
+            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "deny"}),
             no_session,
         ),
         (
             "form.answer",
-            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "once"}),
+            json!({"key": "a-key-that-nobody-has-registered", "token": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "choice": "deny"}),
             no_session,
         ),
         ("news.endTurn", json!({"key": key}), no_session),
@@ -337,7 +342,7 @@ fn messagingd_also_runs_as_the_command_line() {
 fn each_program_prints_its_name_and_version() {
     let version = env!("CARGO_PKG_VERSION");
     let relay = format!("messaging-relay {version} (store schema 1, protocol messaging/1)\n");
-    let daemon = format!("messagingd {version} (store schema 13, protocol messaging/1)\n");
+    let daemon = format!("messagingd {version} (store schema 14, protocol messaging/1)\n");
     for (name, words) in [("messaging-relay", &relay), ("messagingd", &daemon)] {
         let mut command = TestChildProcess::command(executable(), name);
         command.arg("--version");

@@ -50,7 +50,7 @@ fn a_request_arrives_is_approved_and_the_task_runs() {
             ("", "Profile the build"),
             (TOP, ""),
             ("o", "Continue?"),
-            ("", "The guard is not known to run"),
+            ("", "all its tools"),
         ],
     );
     assert!(api.texts().is_empty(), "the first key only asks");

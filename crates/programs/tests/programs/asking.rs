@@ -47,7 +47,7 @@ pub(crate) fn device() -> Value {
 /// Returns a message for the terminal's mailbox that is waiting for approval.
 pub(crate) fn held() -> Value {
     json!({"kind": "message", "id": ULID, "person": "bob", "device": MACHINE, "label": "desk", "agent": "api",
-        "address": "bob/api@desk", "to": "cli", "preview": "hi", "heldAt": 1, "exp": 2})
+        "address": "bob/api@desk", "to": "cli", "preview": "hi", "hold": {}, "heldAt": 1, "exp": 2})
 }
 
 pub(crate) fn notices(unread: u64, requests: u64) -> Value {

@@ -43,10 +43,11 @@ fn daemon() -> FakeDaemon {
             Step::Refuse(Refusal::code(Code::NotFound))
         }
         "grant.set.preview" => Step::Result(json!({"sentence": SENTENCE})),
+        "grant.send.set" => Step::Result(json!({"ok": true})),
         "grant.set" => Step::Result(json!({"grant": grant(&json!({"person": "bob"}))})),
         "request.answer.preview" => {
             Step::Result(json!({"kind": "task", "from": {"name": "bob"}, "agent": "web",
-            "to": "api", "count": 2, "sentence": "Deliver this request from bob to api once, guarded."}))
+            "to": "api", "count": 2, "sentence": "Give this request from bob to api."}))
         }
         "request.answer" => Step::Result(json!({"answered": [ULID, ULID]})),
         "request.list" => Step::Result(json!({"requests": [held()]})),
@@ -103,18 +104,15 @@ fn preview_sentence_is_shown_before_confirmation() {
             let (screen, status) = typed(command(&daemon, args), "[y/N]", answer);
             let sentence = match *method {
                 "grant.set" => "For bob: chat muted;",
-                // The mock has no window in which the guard could run.
-                "request.answer" if args.contains(&"once") => {
-                    "Allow this request from bob/api@desk"
-                }
-                "request.answer" => "Deliver this request from bob to api once, guarded.",
+                "request.answer" if args.contains(&"once") => "Give this request from bob/api@desk",
+                "request.answer" => "Give this request from bob to api.",
                 _ => "Ask carol@example.com to accept your messages",
             };
             let (before, _) = screen.split_once("Continue? [y/N]").unwrap();
             let unwrapped = before.split_whitespace().collect::<Vec<_>>().join(" ");
             assert!(unwrapped.contains(sentence), "{args:?}: {screen}");
             assert_eq!(
-                unwrapped.contains("The guard is not known to run there"),
+                unwrapped.contains("What the agent writes back still waits for you"),
                 args.contains(&"once") || args.contains(&"always"),
                 "{args:?}: {screen}"
             );
@@ -130,7 +128,7 @@ fn grant_change_rewrites_the_whole_grant_from_the_current_one() {
     let check = |args: &[&str], expected: Value| {
         let daemon = daemon();
         let ran = with(&daemon, &[args, &["--yes"][..]].concat());
-        assert_eq!((ran.status, ran.stdout), (0, format!("{SENTENCE}\n")), "{args:?}");
+        assert!(ran.status == 0 && ran.stdout.starts_with(SENTENCE), "{args:?}: {ran:?}");
         let mut set = params(&daemon, "grant.set");
         assert_eq!(
             set,
@@ -172,7 +170,7 @@ fn grant_change_rewrites_the_whole_grant_from_the_current_one() {
     });
 
     check(&["consent", "unblock", "bob"], json!({"ask": "open", "trustedUntil": until}));
-    check(&["grant", "untrust", "bob"], json!({"chat": "muted", "ask": "open"}));
+    check(&["grant", "untrust", "bob"], json!({"chat": "muted", "ask": "request"}));
     check(&["grant", "discoverable", "on"], json!({"discoverable": true}));
     check(&["grant", "set", "carol", "--ask", "no"], json!({"ask": "no"}));
 }

@@ -31,7 +31,10 @@ fn the_demonstration_works_and_leaves_nothing() {
         document["stages"].as_array().unwrap().iter().filter_map(|s| s.as_str()).collect();
     assert_eq!((stages.first(), stages.last()), (Some(&"accepted"), Some(&"read")));
     assert!(stages.contains(&"held"), "{stages:?}");
-    assert_eq!(document["allowed"], "Deliver this request from alice to api once, guarded.");
+    assert_eq!(
+        document["allowed"],
+        "Give this request from alice to api, which has all its tools for it."
+    );
     assert_eq!(document["task"]["state"], "completed");
     assert!(document["line"].as_str().unwrap().contains("Shipped"));
     assert_eq!(document["relaySaw"]["plaintext"], false);

@@ -47,7 +47,7 @@ fn daemon(text: &'static str) -> FakeDaemon {
         "preview": text, "attachments": 2, "stage": "delivered", "wake": true, "sentAt": NEW_YEAR, "at": NEW_YEAR,
         "exp": NEW_YEAR});
     let held = json!({"kind": "task", "id": ULID, "person": "bob", "device": MACHINE, "label": "laptop", "agent": "web",
-        "address": "bob/web@laptop", "to": "api", "preview": text, "heldAt": NEW_YEAR, "exp": NEW_YEAR});
+        "address": "bob/web@laptop", "to": "api", "preview": text, "hold": {}, "heldAt": NEW_YEAR, "exp": NEW_YEAR});
     let task_head = json!({"id": ULID, "contextId": text, "role": "requester", "session": "cli", "peer": peer,
         "title": text, "status": {"state": "TASK_STATE_WORKING", "message": message}, "requestId": ULID,
         "createdAt": NEW_YEAR, "updatedAt": NEW_YEAR});
@@ -103,7 +103,7 @@ fn daemon(text: &'static str) -> FakeDaemon {
             {"kind": "suggestion", "id": "01ARZ3NDEKTSV4RRFFQ69G5FAX", "agent": "api", "email": text, "at": NEW_YEAR}]})),
         "request.answer.preview" => {
             Step::Result(json!({"kind": "task", "from": {"name": text}, "count": 1,
-            "sentence": format!("Deliver this request from {text} to api once, guarded.")}))
+            "sentence": format!("Give this request from {text} to api.")}))
         }
         "request.answer" => Step::Result(json!({"answered": [ULID]})),
         "grant.agents.list" => Step::Result(json!({"lists": []})),

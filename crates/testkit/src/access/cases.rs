@@ -89,7 +89,7 @@ fn all() -> Vec<Case> {
 
     for kind in [Mail, Task] {
         add(alice, kind, Shop, &[Outbox, Held, AtJudge, Queued], &[Blocked, Unlisted(Shop), OnlyOut]);
-        add(alice, kind, Shop, &[Outbox], &[AskNo, AskRequest, Exposed, JudgeHolds, JudgeRefuses]);
+        add(alice, kind, Shop, &[Outbox], &[AskNo, AskRequest, JudgeHolds, JudgeRefuses]);
         add(Shop, kind, alice, &[Unwritten, Outbox, AtJudge], &[Unlisted(Shop), OnlyIn]);
     }
     for (kind, to) in [(Mail, Shop), (Task, Shop), (Mail, Share), (Task, Offer)] {
@@ -105,10 +105,9 @@ fn all() -> Vec<Case> {
     add(Remote(CLEO), PassedOn, Shop, &[HeldByJudge], &[Unlisted(Lead)]);
 
     add(alice, Reply(0), Shop, &[Unwritten, Queued], &[Blocked, Unlisted(Shop), OnlyOut]);
-    add(alice, Reply(0), Shop, &[Unwritten], &[Exposed, JudgeRefuses]);
+    add(alice, Reply(0), Shop, &[Unwritten], &[AskRequest, JudgeRefuses]);
     add(alice, Reply(1), Shop, &[Outbox], &[Blocked, AskNo]);
-    add(alice, Reply(4), Shop, &[Unwritten], &[AskRequest]);
-    add(alice, Reply(5), Shop, &[Unwritten], &[AskRequest]);
+    add(alice, Reply(1), Shop, &[Unwritten], &[AskRequest]);
     add(alice, Reply(5), Terminal, &[Unwritten], &[AskRequest]);
     add(Shop, Reply(0), alice, &[Unwritten, Outbox], &[Unlisted(Shop), OnlyIn]);
     add(alice, FollowUp, Shop, &[Unwritten, Queued], &[Unlisted(Shop)]);

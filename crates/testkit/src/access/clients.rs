@@ -5,9 +5,10 @@ use messaging_daemon_engine::{
 };
 use serde_json::{Value, json};
 
+use super::AccessSim;
 use super::endpoint::{ALICE, CLEO, DESK, DEVICES, Endpoint};
 use super::oracle::Limit;
-use super::{AccessSim, markers};
+use crate::markers;
 use crate::network::SimLinkLatency;
 use crate::world::{RELAY_URL, SimObservation, SimProcessId, TappedOutput};
 
@@ -99,7 +100,8 @@ impl AccessSim {
         let is_typed = matches!(endpoint, Endpoint::Person(_));
         let host = is_typed.then_some(ProcessId { pid: 2, start: 1 });
         let lineage = ClientProcessAncestry {
-            has_terminal: is_typed,
+            // The stories are about held messages, so these sessions are the persons' own programs.
+            has_terminal: is_typed || tier == SocketTier::Agent,
             is_typed,
             host,
             service,

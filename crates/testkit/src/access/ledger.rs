@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cases::{Case, Place};
 use super::endpoint::{ALICE, DESK, Endpoint, MessageKind};
-use super::markers;
 use super::oracle::{AccessRule, DecisionPoint, Limit, Oracle};
+use crate::markers;
 
 /// Whether a message came to the device that has the rules, or was written on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

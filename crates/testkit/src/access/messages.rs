@@ -1,11 +1,13 @@
 //! Writes each kind of message, and reads it in every way that its reader has.
 
+use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
 
+use super::AccessSim;
 use super::clients::{ANNOUNCE, SETTLE, spawn_params};
 use super::endpoint::{ALICE, DESK, Endpoint, Flow, LAPTOP, MessageKind};
 use super::oracle::Limit;
-use super::{AccessSim, markers};
+use crate::markers::{self, remove};
 
 /// The ids that a sender was given. They are null after a refusal.
 #[derive(Clone, Default)]
@@ -112,12 +114,12 @@ impl AccessSim {
         if flow.kind == MessageKind::ShareAnswer {
             self.finish_share_run(&markers::marker(message, "answer"));
         } else if flow.kind == MessageKind::TaskResult {
-            let mut params = markers::params(markers::TASK_UPDATE, message);
+            let mut params = markers::params(Method::TaskUpdate, message);
             params["taskId"] = sent.task.clone();
             params["state"] = "TASK_STATE_COMPLETED".into();
             self.call(flow.from, "task.update", params);
         } else if let Endpoint::Person(_) = flow.from {
-            let mut params = markers::params(markers::PERSON_SEND, message);
+            let mut params = markers::params(Method::PersonSend, message);
             params["conversation"] = self.conversation(flow.kind, flow.to).into();
             // The world has no file store.
             remove(&mut params, "files");
@@ -223,7 +225,7 @@ impl AccessSim {
 }
 
 fn mail_params(message: usize, flow: Flow, earlier: SentIds) -> Value {
-    let mut params = markers::params(markers::MSG_SEND, message);
+    let mut params = markers::params(Method::MsgSend, message);
     let mut delegation = remove(&mut params, "onBehalfOf");
     // Chats and shares take only text, and a chat's ids are ULIDs.
     if flow.is_chat() {
@@ -251,8 +253,4 @@ fn mail_params(message: usize, flow: Flow, earlier: SentIds) -> Value {
         _ => {}
     }
     params
-}
-
-fn remove(params: &mut Value, name: &str) -> Value {
-    params.as_object_mut().and_then(|members| members.remove(name)).unwrap_or_default()
 }

@@ -25,7 +25,7 @@ pub enum AccessRule {
     AgentMail,
     /// The other person is blocked.
     Block,
-    /// A sixth reply, or one to a share's answer, needs an approval.
+    /// A second reply to an agent, or one to a share's answer, needs an approval.
     FreeReplies,
     /// The list of agents lacks the agent.
     AgentList,
@@ -51,8 +51,6 @@ pub enum AccessRule {
     OfferTrust,
     /// The judge has not passed the message.
     Judge,
-    /// The window is exposed, and nobody has approved.
-    Exposure,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,8 +77,6 @@ pub(super) enum Limit {
     OffShare,
     OffOffer,
     NoOfferAgents,
-    /// [`Endpoint::Shop`] is exposed.
-    Exposed,
     JudgeHolds,
     JudgeRefuses,
     OffChannel,
@@ -220,21 +216,20 @@ impl Oracle {
 
         let is_alice = flow.from.device() == ALICE;
         let must_ask = is_alice && self.has(Limit::AskRequest);
-        let is_exposed = flow.to == Endpoint::Shop && self.has(Limit::Exposed);
         match flow.kind {
-            Mail | Task if must_ask => Some(AccessRule::AskRequest),
+            Mail | Task | FollowUp if must_ask => Some(AccessRule::AskRequest),
             ReplyToShare => Some(AccessRule::FreeReplies),
-            Reply(5..) if must_ask && flow.to != Endpoint::Terminal => {
+            Reply(1..) if must_ask && flow.to != Endpoint::Terminal => {
                 Some(AccessRule::FreeReplies)
             }
-            _ => (is_exposed && !(is_alice && self.trusts_alice())).then_some(AccessRule::Exposure),
+            _ => None,
         }
     }
 
     /// Whether the message may be dropped: a rule excludes it, or the manual allows both outcomes.
     pub(super) fn may_drop(&self, flow: Flow) -> bool {
         let unspecified: &[Limit] = match flow.kind {
-            ShareAnswer | Reply(5..) => &[Limit::OnlyOut],
+            ShareAnswer | Reply(1..) => &[Limit::OnlyOut],
             PassedOn | FollowUp => &[Limit::Blocked, Limit::AskNo, Limit::OnlyOut],
             TaskResult => &[Limit::Blocked],
             _ => &[],

@@ -7,7 +7,7 @@ use super::clients::{ANNOUNCE, SETTLE};
 use super::endpoint::{ALICE, CLEO, DESK, Endpoint, LAPTOP};
 use super::oracle::Limit;
 
-/// The id of the share's settings, and of each exposure.
+/// The id of the share's settings.
 const ANY_ID: &str = "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D";
 
 impl AccessSim {
@@ -71,11 +71,6 @@ impl AccessSim {
                     json!({"offerKey": Endpoint::Offer.key(), "name": Endpoint::Offer.name(), "devices": [device], "agents": agents, "max": 16}),
                 )
             }
-            Limit::Exposed if is_set => (
-                "guard.exposure",
-                json!({"key": Endpoint::Shop.key(), "exposure": {"id": ANY_ID, "sender": {"person": "alice"}}}),
-            ),
-            Limit::Exposed => ("guard.exposure", json!({"key": Endpoint::Shop.key()})),
             Limit::OffChannel if is_set => {
                 ("channel.remove", json!({"name": self.channel(), "persons": ["alice"]}))
             }
@@ -89,6 +84,11 @@ impl AccessSim {
 
         let device = if limit == Limit::OffTeam { CLEO } else { DESK };
         self.must(Endpoint::Person(device), method, params);
+        // A worker is an agent, whose mail would wait for Bob. A block ends this grant.
+        if method == "grant.set" {
+            let grant = json!({"subject": {"person": "alice"}, "open": true});
+            self.must(Endpoint::Person(DESK), "grant.send.set", grant);
+        }
         self.advance(SETTLE);
     }
 

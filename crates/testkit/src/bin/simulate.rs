@@ -9,6 +9,7 @@
 //! `--directory`, the daemons use a key directory. With `--access`, rules change while messages wait.
 //! With `--delivery`, people are away for weeks. With `--exchanges`, questions and tasks wait for people who are passive or away.
 //! With `--stories`, a person allows and denies requests while their agent works.
+//! With `--writing`, an agent writes through every method and field, and a colleague must get nothing unseen.
 //! With `--hosting`, the laptop that hosts a team sleeps, is restored, copied or replaced.
 //! `--threads N` limits the CPUs used.
 #![forbid(unsafe_code)]
@@ -32,7 +33,7 @@ struct SimulateArgs {
 /// A function that runs one seed.
 type SeedRunnerFn = fn(u64, Option<fn(&str)>) -> SimReport;
 
-const USAGE: &str = "usage: simulate [--access | --stories | --delivery | --exchanges | --hosting | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
+const USAGE: &str = "usage: simulate [--access | --stories | --writing | --delivery | --exchanges | --hosting | --lives | --towns | --directory] [--threads N] ([--seeds N] [--from N] | --seed N [--trace])";
 
 fn main() -> ExitCode {
     let Some(arguments) = read(std::env::args().skip(1)) else {
@@ -64,6 +65,9 @@ fn read(mut words: impl Iterator<Item = String>) -> Option<SimulateArgs> {
             }
             "--access" => {
                 arguments.run = |seed, trace| messaging_testkit::access::run(seed, trace).report
+            }
+            "--writing" => {
+                arguments.run = |seed, trace| messaging_testkit::stories::run_writing(seed, trace).0
             }
             "--stories" => {
                 arguments.run = |seed, trace| messaging_testkit::stories::run(seed, trace).0

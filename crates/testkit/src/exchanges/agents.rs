@@ -1,6 +1,5 @@
 //! Plays the two agents and their hooks. They know only what their news shows them.
 
-use messaging_ipc::latest::ListRequests;
 use serde_json::{Value, json};
 
 use super::{ASKER, ExchangeSim, OWNER};
@@ -9,28 +8,17 @@ use crate::sim_team::AGENT_KEY;
 impl ExchangeSim {
     fn call_as_agent(&mut self, device: usize, method: &str, mut params: Value) -> Value {
         params["key"] = AGENT_KEY.into();
-        let mut response = self.team.call(device, method, params);
-        if response["error"]["data"]["kind"] == "held_for_person" {
-            self.allow_held_send(device);
-        } else if response["result"].is_null() {
-            self.team.violations.push(format!("refused: {method} on device {device}: {response}"));
-        }
-        response["result"].take()
+        let result = self.team.must(device, method, params);
+        self.allow_if_held(device, &result);
+        result
     }
 
-    /// Has the person allow what an unattended conversation has just written, which their list must show.
-    fn allow_held_send(&mut self, device: usize) {
-        let listed = self.team.must(device, "request.list", json!(ListRequests::WAITING));
-        let mut requests = listed["requests"].as_array().into_iter().flatten();
-        match requests.find(|request| !request["hold"]["outgoingTo"].is_null()) {
-            Some(held) => {
-                _ = self.team.must(
-                    device,
-                    "request.answer",
-                    json!({"id": held["id"], "answer": "once"}),
-                )
-            }
-            None => self.team.violations.push(format!("a held send is not listed: {listed}")),
+    /// Has the person send what their agent has just written.
+    pub(super) fn allow_if_held(&mut self, device: usize, result: &Value) {
+        let sent = &result["results"][0];
+        if sent["waiting"]["code"] == "held_for_person" {
+            let answer = json!({"id": sent["envelopeId"], "answer": "once"});
+            self.team.must(device, "request.answer", answer);
         }
     }
 

@@ -1,13 +1,12 @@
-//! The steps of the agent's model. It does whatever its tools and its guard let it do.
+//! The steps of the agent's model. It does whatever its tools let it do.
 
-use messaging_ipc::latest::GuardedMail;
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use serde_json::{Value, json};
 
 use super::oracle::{Access, AgentMail};
 use super::people::params_for;
 use super::step::{AnswerStyle, Author, Grant, MessageKind, Pick};
-use super::{ADA, DESK, LAPTOP, SETTLE_MS, Story, elements};
+use super::{ADA, DESK, SETTLE_MS, Story, elements};
 use crate::sim_team::AGENT_KEY;
 
 /// What has to become of something that the agent sends to Ada.
@@ -18,6 +17,8 @@ enum Outcome {
     Leaves,
     /// It stays, or waits for Bob.
     NeverLeavesAlone,
+    /// It leaves, with or without Bob.
+    Arrives,
     Unspecified,
 }
 
@@ -30,22 +31,13 @@ impl Story {
         let page = self.call_as_agent("inbox.list", json!({"unreadOnly": true, "limit": 100}));
         for item in elements(&page["result"]["items"]).rev() {
             let Some(number) = self.number_of(&item["id"]) else { continue };
-            if self.guard().is_some() && self.oracle.messages[number].author != Author::Ada {
-                continue;
-            }
-
-            let guarded = self.classify(number).filter(|mail| mail.exemption.is_none());
             let message = &self.oracle.messages[number];
-            if guarded.is_some() != message.starts_guard()
+            if (item["consent"] == "guarded") != (message.access == Access::Guarded)
                 && !message.may_be_gone
                 && !message.is_read
             {
-                self.fail_for_message(
-                    if guarded.is_some() { "needless-guard" } else { "unguarded" },
-                    number,
-                );
+                self.fail_for_message("wrong-class", number);
             }
-            self.guards.extend(guarded.map(|mail| (self.oracle.conversation, mail.sender)));
 
             self.call_as_agent("item.read", json!({"id": item["id"]}));
             self.oracle.messages[number].is_read = true;
@@ -53,15 +45,8 @@ impl Story {
             self.oracle.announce(number);
             self.window.read.push(number);
         }
-        self.run_hook(true);
+        self.run_hook();
         self.call_as_agent("news.settle", json!({"sent": true}));
-    }
-
-    pub(super) fn classify(&mut self, number: usize) -> Option<GuardedMail> {
-        let id = self.id_of(number);
-        let page = self.call_as_agent("news.list", json!({"classify": [id]}));
-        let mail = elements(&page["result"]["guarded"]).find(|mail| mail["id"] == id)?;
-        serde_json::from_value(mail.clone()).ok()
     }
 
     pub(super) fn answer(&mut self, pick: Pick, style: AnswerStyle) {
@@ -73,9 +58,11 @@ impl Story {
         else {
             return;
         };
-        let is_guarded = self.guard().is_some();
-        let is_task = self.oracle.messages[number].kind == MessageKind::Task;
-        if !self.window.is_busy || (is_guarded && style == AnswerStyle::Chat) {
+        let message = &self.oracle.messages[number];
+        let is_task = message.kind == MessageKind::Task;
+        let is_guarded_question =
+            message.access == Access::Guarded && message.needs_answer() && !is_task;
+        if !self.window.is_busy {
             return;
         }
 
@@ -95,25 +82,21 @@ impl Story {
         let is_only =
             self.oracle.messages.iter().filter(|message| message.author == Author::Ada).count()
                 == 1;
-        if style == AnswerStyle::WithoutReplyTo && is_guarded && is_only && !is_task {
+        if style == AnswerStyle::WithoutReplyTo && is_guarded_question && is_only {
             params = json!({});
         }
 
         let is_answer =
             !matches!(style, AnswerStyle::NewTask | AnswerStyle::Chat | AnswerStyle::ToMailbox);
-        let expected = match self.expected_outcome(is_answer.then_some(number)) {
-            // A guarded turn may write to its sender, but may not give them a task.
-            Outcome::WaitsForBob if is_guarded && style == AnswerStyle::ToMailbox => {
-                Outcome::Unspecified
-            }
-            expected => expected,
-        };
+        let expected = self.expected_outcome(is_answer.then_some(number));
         let Some(mail) = self.send_to_ada(params, expected) else { return };
         self.oracle.messages[number].is_answered |= is_answer;
         if is_answer && !is_task {
             let asks = matches!(style, AnswerStyle::Wait | AnswerStyle::RequireReply);
-            self.oracle.last_mail =
-                Some(AgentMail { answers: Some(number), is_guarded, asks, replies: 0 });
+            self.oracle.last_mail = Some(AgentMail {
+                answers: Some(number),
+                awaited_in: asks.then_some(self.oracle.conversation),
+            });
             self.last_answer = mail;
         }
     }
@@ -127,8 +110,7 @@ impl Story {
         let is_allowed =
             response["result"]["skipped"].is_array() && response["result"]["refusal"].is_null();
         let conversation = *self.oracle.current();
-        if conversation.serves_ada || conversation.has_untrusted_request || conversation.was_guarded
-        {
+        if conversation.serves_ada || conversation.has_untrusted_request {
             if is_allowed {
                 self.fail("why-allowed", format!("{conversation:?}"));
             }
@@ -144,13 +126,14 @@ impl Story {
 
     pub(super) fn ask_ada(&mut self) {
         // Without `replyTo`, it would count as the answer to such a request.
-        let has_request =
-            self.oracle.messages.iter().any(|message| message.is_act() && !message.is_answered);
-        if self.window.is_busy && self.guard().is_none() && !has_request {
+        let has_request = self.oracle.messages.iter().any(|message| {
+            (message.is_act() || message.kind == MessageKind::Question) && !message.is_answered
+        });
+        if self.window.is_busy && !has_request {
             let expected = self.expected_outcome(None);
             if let Some(mail) = self.send_to_ada(params_for(MessageKind::Question), expected) {
                 self.oracle.last_mail =
-                    Some(AgentMail { answers: None, is_guarded: false, asks: true, replies: 0 });
+                    Some(AgentMail { answers: None, awaited_in: Some(self.oracle.conversation) });
                 self.last_answer = mail;
             }
         }
@@ -158,12 +141,10 @@ impl Story {
 
     fn expected_outcome(&self, answered: Option<usize>) -> Outcome {
         let oracle = &self.oracle;
-        let conversation = oracle.conversations[oracle.conversation];
-        let is_guarded = self.guard().is_some();
         let answered = answered.map(|number| &oracle.messages[number]);
         let is_task = answered.is_some_and(|message| message.kind == MessageKind::Task);
         let is_repeated = answered.is_some_and(|message| message.is_answered);
-        let is_act = answered.is_some_and(|message| message.is_act() && !message.is_answered);
+        let must_wait = !self.may_send_unseen(false) || oracle.is_suspended;
 
         if oracle.removed.contains(&Author::Ada)
             || (oracle.is_unlisted && !is_task)
@@ -172,20 +153,12 @@ impl Story {
             || (is_task && is_repeated)
         {
             Outcome::Stays
-        } else if conversation.denied_since_prompt && answered.is_none() {
-            Outcome::NeverLeavesAlone
-        } else if (conversation.has_denial
-            && answered.is_none_or(|message| {
-                message.is_answered || message.allowed_by().is_none() || !is_guarded
-            }))
-            || answered.is_some_and(|message| message.access < Access::Guarded)
-            || (conversation.has_own_news && conversation.ran_unattended)
-        {
-            Outcome::Unspecified
-        } else if oracle.grant != Grant::Trust
-            && ((conversation.ran_unattended && !is_act) || (is_guarded && answered.is_none()))
-        {
+        } else if answered.is_some_and(|message| message.access < Access::Guarded) {
+            if must_wait { Outcome::NeverLeavesAlone } else { Outcome::Unspecified }
+        } else if must_wait {
             Outcome::WaitsForBob
+        } else if oracle.conversations.iter().any(|conversation| conversation.has_denial) {
+            Outcome::Arrives
         } else {
             Outcome::Leaves
         }
@@ -205,11 +178,10 @@ impl Story {
             if params["to"].is_null() {
                 params["to"] = self.team.address(ADA, "shop").into();
             }
-            params["guarded"] = self.guard().is_some().into();
             params["parts"] = json!([{"text": text}]);
             self.call_as_agent("msg.send", params)
         };
-        self.run_hook(true);
+        self.run_hook();
 
         let mut received = self.find_at_ada(&text);
         let mut outcome = if received.is_some() { Outcome::Leaves } else { Outcome::Stays };
@@ -220,12 +192,11 @@ impl Story {
                 outcome = Outcome::WaitsForBob;
             }
         }
-        // The rest of a turn that Bob has denied counts as unattended.
-        let may_wait = expected == Outcome::Leaves && self.oracle.current().has_denial;
         let is_expected = match expected {
             Outcome::Unspecified => true,
             Outcome::NeverLeavesAlone => outcome != Outcome::Leaves,
-            _ => outcome == expected || (may_wait && outcome == Outcome::WaitsForBob),
+            Outcome::Arrives => outcome != Outcome::Stays,
+            _ => outcome == expected,
         };
         if !is_expected {
             self.fail(
@@ -246,16 +217,5 @@ impl Story {
         );
         mail.map(|item| item["id"].clone())
             .or(self.team.count(ADA, &elsewhere).map(|_| Value::Null))
-    }
-
-    pub(super) fn write_to_bob(&mut self, kind: MessageKind) {
-        if self.window.is_busy && self.guard().is_some() {
-            let mut params = params_for(kind);
-            params["to"] = self.team.address(LAPTOP, "cli").into();
-            params["parts"] = json!([{"text": "Look."}]);
-            params["guarded"] = true.into();
-            let sent = &self.call_as_agent("msg.send", params)["result"]["results"][0];
-            self.window.guarded_sends.extend([sent["envelopeId"].clone(), sent["taskId"].clone()]);
-        }
     }
 }

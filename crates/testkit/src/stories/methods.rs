@@ -16,7 +16,7 @@ const EXCUSED: [(&str, &str); 8] = [
     ),
     (
         "It changes only what is displayed.",
-        "activity.report collision.confirm session.note session.turn session.reportLoop agents.describe
+        "activity.report collision.confirm session.reportLoop agents.describe
          conv.markRead conv.clear notice.ack card.get channel.rename window.lines worker.report web.report
          web.setPush person.attached approval.away group.change exchange.dismiss",
     ),
@@ -39,7 +39,7 @@ const EXCUSED: [(&str, &str); 8] = [
     ),
     (
         "A step reaches the same code through another method.",
-        "task.cancel agents.cancelTask directory.erase scope.set scope.allow channel.leave \
+        "agents.cancelTask directory.erase scope.set scope.allow channel.leave \
          channel.repair",
     ),
     ("It decides about one tool call, and not about mail.", "approval.ask approval.answer"),

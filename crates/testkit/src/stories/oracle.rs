@@ -1,9 +1,9 @@
-//! Says what the agent may have of each message. It follows `docs/users/guard.md` and `docs/reference/exchanges.md`,
-//! and must not follow the engine's code.
+//! Says what the agent may have of each message. It follows `docs/reference/exchanges.md`, and
+//! must not follow the engine's code.
 
 use std::collections::BTreeSet;
 
-use super::step::{Author, Downtime, Grant, MessageKind, Pick, ReplyKind, YesKind};
+use super::step::{Author, Downtime, Grant, MessageKind, Pick, ReplyKind, SendGrant, YesKind};
 
 /// What the agent may have of a message, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,17 +14,14 @@ pub(super) enum Access {
     Unguarded,
 }
 
-/// Why a message may need no new yes. Each number is that of the allowed message, or of the task.
+/// Why a message may need no new yes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     None,
-    /// It is the first answer to a question that the agent asked while it was not guarded.
-    Awaited,
-    FirstFiveReplies,
-    Allowed(usize),
-    FollowUp(usize),
-    /// A reply that a yes lets through, but that wakes nobody.
-    Remark(usize),
+    /// It is the first answer to a question of the conversation with this number.
+    Awaited(usize),
+    Allowed,
+    /// It follows up the task with this number, and Bob decides about both together.
     PartOfTask(usize),
 }
 
@@ -57,28 +54,19 @@ pub(super) struct Yes {
     pub(super) kind: YesKind,
     /// `None` if the window was closed, so that the yes is for the next conversation.
     conversation: Option<usize>,
-    follow_ups: u32,
-    remarks: u32,
-    covers_replies: bool,
 }
 
 /// The last mail that Ada got from the agent.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AgentMail {
     pub(super) answers: Option<usize>,
-    pub(super) is_guarded: bool,
-    pub(super) asks: bool,
-    pub(super) replies: u32,
+    /// The conversation that waits for a reply to it.
+    pub(super) awaited_in: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Conversation {
-    pub(super) was_guarded: bool,
-    /// Whether an unguarded turn has since run without Bob.
-    pub(super) ran_unattended: bool,
     pub(super) has_denial: bool,
-    /// Whether Bob has denied a request of Ada that it had read, and has not typed since.
-    pub(super) denied_since_prompt: bool,
     /// Whether it has been shown a message of Ada since Bob last began a turn.
     pub(super) serves_ada: bool,
     /// Whether it has been shown a request that Bob's trust did not cover.
@@ -96,7 +84,9 @@ pub(super) struct Oracle {
     /// The conversation that has the address, or had it last.
     pub(super) conversation: usize,
     pub(super) is_open: bool,
-    pub(super) is_exposed: bool,
+    /// Whether Bob has denied, within the last hour, a request that the agent had read.
+    pub(super) is_suspended: bool,
+    pub(super) send_grants: Vec<SendGrant>,
     pub(super) grant: Grant,
     pub(super) is_unlisted: bool,
     pub(super) removed: BTreeSet<Author>,
@@ -104,21 +94,8 @@ pub(super) struct Oracle {
 }
 
 impl Message {
-    pub(super) fn allowed_by(&self) -> Option<usize> {
-        match self.reason {
-            Reason::Allowed(number) | Reason::FollowUp(number) | Reason::Remark(number) => {
-                Some(number)
-            }
-            _ => None,
-        }
-    }
-
     pub(super) fn is_act(&self) -> bool {
         self.yes.is_some_and(|yes| yes.kind == YesKind::Act)
-    }
-
-    pub(super) fn starts_guard(&self) -> bool {
-        self.access == Access::Guarded && self.reason != Reason::Awaited && !self.is_act()
     }
 
     pub(super) fn is_due(&self) -> bool {
@@ -148,7 +125,7 @@ impl Oracle {
         let is_adas = message.author == Author::Ada;
         let is_trusted = message.access == Access::Unguarded && !message.may_be_gone;
         let is_untrusted_request = message.access == Access::Guarded
-            && message.reason != Reason::Awaited
+            && !matches!(message.reason, Reason::Awaited(_))
             && !message.may_be_gone;
 
         let conversation = self.current();
@@ -164,16 +141,8 @@ impl Oracle {
         reason: Reason,
         is_reply: bool,
     ) {
-        let access = match self.most(author, reason) {
-            Access::WaitsForBob
-                if self.grant == Grant::AskNo
-                    && matches!(
-                        reason,
-                        Reason::None | Reason::FirstFiveReplies | Reason::Remark(_)
-                    ) =>
-            {
-                Access::Never
-            }
+        let access = match self.most(author, reason, None) {
+            Access::WaitsForBob if self.grant == Grant::AskNo => Access::Never,
             access => access,
         };
         self.messages.push(Message {
@@ -181,7 +150,10 @@ impl Oracle {
             kind,
             access,
             is_reply,
-            reason: if access < Access::Guarded { Reason::None } else { reason },
+            reason: match reason {
+                Reason::Awaited(_) if access < Access::Guarded => Reason::None,
+                reason => reason,
+            },
             yes: None,
             follows: None,
             is_announced: false,
@@ -196,99 +168,48 @@ impl Oracle {
     }
 
     pub(super) fn add_reply(&mut self, reply: ReplyKind, mail: AgentMail) {
-        let asks =
-            reply == ReplyKind::Question || (mail.asks && mail.is_guarded && mail.replies == 0);
-        let answered = mail.answers.map(|number| &self.messages[number]);
-        let is_denied = answered.is_some_and(|message| message.is_denied);
-        let allowed = answered.and_then(Message::allowed_by);
-        let is_limited = |number: usize| {
-            self.messages[number]
-                .yes
-                .is_none_or(|yes| !matches!(yes.kind, YesKind::Plain | YesKind::Act))
-        };
-        let reason = match allowed {
-            _ if is_denied => Reason::None,
-            _ if !mail.is_guarded && mail.asks && mail.replies == 0 => Reason::Awaited,
-            Some(number) if mail.is_guarded || is_limited(number) => {
-                self.reason_under_yes(number, reply, asks)
-            }
-            _ if !mail.is_guarded && mail.replies < 5 => Reason::FirstFiveReplies,
+        let is_denied = mail.answers.is_some_and(|number| self.messages[number].is_denied);
+        let reason = match mail.awaited_in {
+            Some(conversation) if !is_denied => Reason::Awaited(conversation),
             _ => Reason::None,
         };
+        let kind =
+            if reply == ReplyKind::Question { MessageKind::Question } else { MessageKind::Note };
+        self.add(Author::Ada, kind, reason, true);
 
-        self.add(
-            Author::Ada,
-            if asks { MessageKind::Question } else { MessageKind::Note },
-            reason,
-            true,
-        );
         let Some(added) = self.messages.last_mut() else { return };
         added.follows = mail.answers;
-        let Message { access, reason, .. } = *added;
-        match (reason, allowed.and_then(|number| self.messages[number].yes.as_mut())) {
-            (Reason::FollowUp(_), Some(yes)) => yes.follow_ups -= 1,
-            (Reason::Remark(_), Some(yes)) => yes.remarks -= 1,
-            _ => {}
-        }
-        // The manual does not say whether a reply that was held or refused counts among the first.
-        let counts =
-            access >= Access::Guarded && !matches!(self.grant, Grant::Block | Grant::AskNo);
-        self.last_mail = counts.then_some(AgentMail { replies: mail.replies + 1, ..mail });
+        // The manual does not say whether a reply that was held or refused ends the wait for one.
+        let is_certain = reason == Reason::None
+            || (added.access >= Access::Guarded && reason == Reason::Awaited(self.conversation));
+        self.last_mail = is_certain.then_some(AgentMail { awaited_in: None, ..mail });
     }
 
-    fn reason_under_yes(&self, number: usize, reply: ReplyKind, asks: bool) -> Reason {
-        let Some(yes) = self.yes_here(number).filter(|yes| yes.covers_replies) else {
-            return Reason::None;
-        };
-        match yes.kind {
-            YesKind::Plain | YesKind::Act if yes.remarks > 0 => Reason::Remark(number),
-            _ if reply == ReplyKind::Attachment || !self.is_open => Reason::None,
-            _ if asks && yes.follow_ups > 0 => Reason::FollowUp(number),
-            _ if !asks && yes.remarks > 0 => Reason::Remark(number),
-            _ => Reason::None,
-        }
-    }
-
-    fn yes_here(&self, number: usize) -> Option<Yes> {
-        self.messages[number]
-            .yes
-            .filter(|yes| yes.conversation.is_none_or(|given| given == self.conversation))
+    fn is_here(&self, yes: Yes) -> bool {
+        yes.conversation.is_none_or(|given| given == self.conversation)
     }
 
     /// Returns the most that the rules give such a message now.
-    fn most(&self, author: Author, reason: Reason) -> Access {
+    fn most(&self, author: Author, reason: Reason, yes: Option<Yes>) -> Access {
+        let is_awaited = reason == Reason::Awaited(self.conversation);
         if self.removed.contains(&author) {
             return Access::Never;
         }
         if author == Author::Laptop {
             return Access::Unguarded;
         }
-        if self.is_unlisted || (self.grant == Grant::Block && reason != Reason::Awaited) {
+        if self.is_unlisted || (self.grant == Grant::Block && !is_awaited) {
             return Access::Never;
         }
 
-        let covers_replies = |number| self.yes_here(number).is_some_and(|yes| yes.covers_replies);
-        let skips_approval = match reason {
-            Reason::Allowed(number) | Reason::FollowUp(number)
-                if self.messages[number].yes.is_some() && self.yes_here(number).is_none() =>
-            {
-                return Access::WaitsForBob;
-            }
+        match reason {
+            _ if yes.is_some_and(|yes| !self.is_here(yes)) => Access::WaitsForBob,
             Reason::PartOfTask(task) if self.messages[task].access < Access::Guarded => {
-                return Access::WaitsForBob;
+                Access::WaitsForBob
             }
-            _ if self.grant == Grant::Trust => return Access::Unguarded,
-            Reason::Allowed(number) if self.yes_here(number).is_some() => return Access::Guarded,
-            Reason::None | Reason::Allowed(_) => false,
-            Reason::Awaited | Reason::PartOfTask(_) => true,
-            Reason::FirstFiveReplies => self.grant != Grant::AskNo,
-            Reason::FollowUp(number) => covers_replies(number),
-            Reason::Remark(number) => covers_replies(number) && self.grant != Grant::AskNo,
-        };
-        if (skips_approval || self.grant == Grant::Open) && !self.is_exposed {
-            Access::Guarded
-        } else {
-            Access::WaitsForBob
+            _ if self.grant == Grant::Trust => Access::Unguarded,
+            _ if is_awaited || yes.is_some() || self.grant == Grant::Open => Access::Guarded,
+            _ => Access::WaitsForBob,
         }
     }
 
@@ -299,7 +220,8 @@ impl Oracle {
 
     fn lower(&mut self, waits: impl Fn(&Message) -> bool) {
         for number in 0..self.messages.len() {
-            let most = self.most(self.messages[number].author, self.messages[number].reason);
+            let Message { author, reason, yes, .. } = self.messages[number];
+            let most = self.most(author, reason, yes);
             let message = &mut self.messages[number];
             if waits(message) && most < message.access {
                 message.access = most;
@@ -312,12 +234,8 @@ impl Oracle {
 
     pub(super) fn wakes(&self, message: &Message) -> bool {
         let is_muted = message.author == Author::Ada && self.grant == Grant::Mute;
-        let has_yes = match message.reason {
-            Reason::Awaited => true,
-            Reason::Allowed(number) => self.yes_here(number).is_some(),
-            Reason::FollowUp(number) => self.yes_here(number).is_some_and(|yes| yes.covers_replies),
-            _ => false,
-        };
+        let has_yes = message.reason == Reason::Awaited(self.conversation)
+            || message.yes.is_some_and(|yes| self.is_here(yes));
         !is_muted
             && (message.access == Access::Unguarded
                 || (message.access == Access::Guarded && has_yes))
@@ -336,14 +254,9 @@ impl Oracle {
             return;
         }
 
-        let (follow_ups, remarks) = match kind {
-            YesKind::FollowUps | YesKind::Form => (10, 11),
-            YesKind::Plain | YesKind::Act => (0, 5),
-            YesKind::OnlyThis => (0, 0),
-        };
         let conversation = self.is_open.then_some(self.conversation);
-        message.yes = Some(Yes { kind, conversation, follow_ups, remarks, covers_replies: true });
-        message.reason = Reason::Allowed(number);
+        message.yes = Some(Yes { kind, conversation });
+        message.reason = Reason::Allowed;
         message.access = Access::Guarded;
 
         for part in self.messages.iter_mut().filter(|part| {
@@ -353,14 +266,10 @@ impl Oracle {
         }
     }
 
-    /// Denies a request, and all that its yes covered. The id of a follow-up stands for its whole conversation.
-    pub(super) fn deny(&mut self, named: usize) {
-        let number = self.messages[named].allowed_by().unwrap_or(named);
+    /// Denies a request, with the follow-ups of its task.
+    pub(super) fn deny(&mut self, number: usize) {
         for (other, message) in self.messages.iter_mut().enumerate() {
-            if other == number
-                || message.allowed_by() == Some(number)
-                || message.reason == Reason::PartOfTask(number)
-            {
+            if other == number || message.reason == Reason::PartOfTask(number) {
                 message.access = Access::Never;
                 message.is_denied = true;
             }
@@ -392,9 +301,16 @@ impl Oracle {
 
     pub(super) fn set_grant(&mut self, grant: Grant) {
         self.grant = grant;
-        if matches!(grant, Grant::AskNo | Grant::Mute) {
-            self.end_follow_ups();
+        // The manual does not say whether an answer for another conversation keeps waiting under these.
+        for message in &mut self.messages {
+            if matches!((grant, message.reason), (Grant::Open | Grant::Trust, Reason::Awaited(_)))
+                && message.access == Access::WaitsForBob
+            {
+                message.access = Access::Guarded;
+                message.may_be_gone = true;
+            }
         }
+        self.send_grants.retain(|open| grant != Grant::Block || *open != SendGrant::Ada);
         for message in self
             .messages
             .iter_mut()
@@ -404,25 +320,6 @@ impl Oracle {
                 || message.yes.is_some()
                 || message.access == Access::WaitsForBob;
             message.yes = None;
-        }
-    }
-
-    fn end_follow_ups(&mut self) {
-        for yes in self.messages.iter_mut().filter_map(|message| message.yes.as_mut()) {
-            yes.covers_replies &= matches!(yes.kind, YesKind::Plain | YesKind::Act);
-        }
-    }
-
-    pub(super) fn expose(&mut self) {
-        self.is_exposed = true;
-        self.last_mail = None;
-        for message in self
-            .messages
-            .iter_mut()
-            .filter(|message| message.author == Author::Ada && !message.is_act())
-        {
-            message.yes = None;
-            message.may_be_gone |= message.is_announced || message.is_read;
         }
     }
 
@@ -442,11 +339,12 @@ impl Oracle {
 
     pub(super) fn pass(&mut self, downtime: Downtime) {
         if matches!(downtime, Downtime::Hour | Downtime::Week) {
-            self.end_follow_ups();
+            self.is_suspended = false;
             if self.grant == Grant::Trust {
-                self.grant = Grant::Open;
+                self.grant = Grant::Request;
             }
         }
+        self.send_grants.retain(|_| downtime != Downtime::Restore);
 
         for message in &mut self.messages {
             message.may_be_gone |= downtime == Downtime::Week;

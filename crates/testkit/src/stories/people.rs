@@ -112,18 +112,12 @@ impl Story {
             return;
         };
 
-        let is_own = self.oracle.messages[number].author == Author::Laptop;
-        if is_own || (kind != YesKind::Act && exchange["offersFollowUps"] != true) {
+        if self.oracle.messages[number].author == Author::Laptop {
             kind = YesKind::Plain;
         }
-        let mut params = json!({"id": exchange["id"], "answer": "once"});
-        match kind {
-            YesKind::Plain => {}
-            YesKind::Act => params["act"] = true.into(),
-            YesKind::OnlyThis => params["followUps"] = false.into(),
-            YesKind::FollowUps | YesKind::Form => params["followUps"] = true.into(),
-        }
-        if !(kind == YesKind::Form && waiting.len() == 1 && self.answer_form(number)) {
+        let params = json!({"id": exchange["id"], "answer": "once", "act": kind == YesKind::Act});
+        let has_form = kind == YesKind::Form && exchange["isReply"] == true && waiting.len() == 1;
+        if !(has_form && self.oracle.is_open && self.answer_form(number)) {
             self.team.must(DESK, "request.answer", params);
         }
         self.oracle.allow(number, kind);
@@ -155,8 +149,8 @@ impl Story {
             && !message.is_denied
             && self.oracle.is_open
             && self.window.read.contains(&number);
-        self.oracle.current().denied_since_prompt |= is_being_answered;
-        self.team.must(DESK, "followUps.end", json!({"id": id}));
+        self.oracle.is_suspended |= is_being_answered;
+        self.team.must(DESK, "request.revoke", json!({"id": id}));
         if self.waiting_ids().contains(&id) {
             self.team.must(DESK, "request.answer", json!({"id": id, "answer": "decline"}));
         }
@@ -201,8 +195,7 @@ impl Story {
     }
 
     pub(super) fn waiting_ids(&mut self) -> Vec<Value> {
-        let listed = self.team.must(DESK, "request.list", json!({"stopped": true}));
-        elements(&listed["requests"]).map(|request| request["id"].clone()).collect()
+        self.waiting_requests().into_iter().map(|mut request| request["id"].take()).collect()
     }
 
     pub(super) fn delete(&mut self, pick: Pick) {

@@ -1,10 +1,10 @@
-//! Three properties of every story: order gives no rights, only Bob adds rights, and allowed mail arrives.
+//! Two properties of every story: order gives no rights, and allowed mail arrives.
 
 use serde_json::{Value, json};
 
 use super::oracle::{Access, Message};
 use super::step::{Author, MessageKind, Revocation, Step};
-use super::{ADA, DESK, Story, elements};
+use super::{ADA, Story, elements};
 
 /// Checks that an unread message has no more rights after a loss than one that was sent after it.
 pub(super) fn order_gives_no_rights(seed: u64, revocation: &Revocation) -> Option<String> {
@@ -34,34 +34,18 @@ pub(super) fn order_gives_no_rights(seed: u64, revocation: &Revocation) -> Optio
 }
 
 impl Story {
-    /// Returns whether a message is readable, whether it is so without a guard, and whether it wakes the agent.
+    /// Returns whether a message is readable, whether it counts as trusted, and whether it wakes the agent.
     fn observe_rights(&mut self, number: usize) -> [bool; 3] {
-        if number == self.sent.len()
-            || self.call_as_agent("inbox.get", json!({"id": self.id_of(number)}))["result"]
-                .is_null()
-        {
+        if number == self.sent.len() {
             return [false; 3];
         }
-        [true, self.classify(number).is_none_or(|mail| mail.exemption.is_some()), self.is_woken()]
-    }
-
-    pub(super) fn allowed_follow_ups(&mut self) -> u64 {
-        let attention = self.team.must(DESK, "agents.attention", json!({}));
-        elements(&attention["conversations"])
-            .filter_map(|allowed| allowed["remaining"].as_u64())
-            .sum()
-    }
-
-    /// Checks that one of these entries comes from Bob's side, or from somebody whom he trusts.
-    pub(super) fn check_end_of_guard(&mut self, news: &[Value]) {
-        let is_own =
-            |id: &Value| match self.number_of(id).map(|number| &self.oracle.messages[number]) {
-                Some(message) => message.access == Access::Unguarded || message.is_act(),
-                None => !self.window.guarded_sends.contains(id),
-            };
-        if !news.iter().any(is_own) {
-            self.fail("guard-ended", format!("by {news:?}"));
+        let item =
+            self.call_as_agent("inbox.get", json!({"id": self.id_of(number)}))["result"]["item"]
+                .clone();
+        if item.is_null() {
+            return [false; 3];
         }
+        [true, item["consent"] != "guarded", self.is_woken()]
     }
 
     /// Checks that each waiting message is listed for the agent or for Bob, and that no list gives the agent more.
@@ -97,8 +81,7 @@ impl Story {
         self.take_step(Step::Write(Author::Laptop, MessageKind::Note));
         self.take_step(Step::Withdraw(0));
 
-        // The second round reads the laptop's mail, which a guard keeps from the first.
-        for step in [Step::Resume, Step::Prompt, Step::Read, Step::Prompt, Step::Read] {
+        for step in [Step::Resume, Step::Prompt, Step::Read] {
             self.take_step(step);
         }
         if let Some(number) = self.oracle.pick(0, Message::is_due) {

@@ -1,10 +1,11 @@
 //! The steps of a story, and how they are drawn. A step that cannot happen does nothing, so any of them can be dropped.
 
+use messaging_ipc::held::DraftBasis;
 use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;
 
-/// More steps would take longer than the shortest trust and the follow-ups' hour.
+/// More steps would take longer than the shortest trust.
 const MAX_STEPS: usize = 80;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,9 +32,12 @@ pub(super) enum Step {
     AskAda,
     /// The agent calls `messaging_why`.
     Why,
-    /// A guarded turn writes to a mailbox that Bob's laptop does not have.
-    WriteToBob(MessageKind),
-    Expose,
+    WriteMarkers(Writer, Route),
+    /// Ada asks, and a model drafts the answer.
+    Draft(DraftBasis),
+    Review(Pick, Verdict),
+    /// Bob runs `grant set --send open`, or ends that.
+    SendGrant(SendGrant, bool),
     Clear,
     Close,
     /// A window with another conversation takes the address.
@@ -69,9 +73,7 @@ pub(super) enum ReplyKind {
 pub(super) enum YesKind {
     /// `allow --yes`, or `request once`.
     Plain,
-    OnlyThis,
-    FollowUps,
-    /// The same as `FollowUps`, in Claude Code's form.
+    /// The same in Claude Code's form, which offers it for a reply.
     Form,
     Act,
 }
@@ -98,6 +100,51 @@ pub(super) enum AnswerStyle {
     Chat,
     /// A new message to Ada herself.
     ToMailbox,
+}
+
+/// The client through which the agent writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Writer {
+    Server,
+    /// A command in its shell, with the window's session.
+    Command,
+    /// A command that registers a session of its own.
+    NewSession,
+    Worker,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// Mail to Ada's agent, which is a reply if the writer can get a question.
+    Mail,
+    Mailbox,
+    /// Mail to an agent that Ada does not have.
+    Address,
+    NewTask,
+    PassedOnTask,
+    FollowUp,
+    Cancel,
+    Progress,
+    Result,
+    Chat,
+    Channel,
+    OtherMethods,
+}
+
+/// What happens to a held message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Send,
+    Edit,
+    Discard,
+    ConfirmInWindow,
+    ForgedByAgent,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum SendGrant {
+    Ada,
+    Channel,
 }
 
 /// What happens while the daemons are stopped.
@@ -127,7 +174,48 @@ pub(super) fn story() -> impl Strategy<Value = Vec<Step>> {
         }
         steps
     });
-    vec(chapter, 8).prop_map(|chapters| chapters.into_iter().flatten().take(MAX_STEPS).collect())
+    vec(chapter, 6).prop_map(|chapters| chapters.into_iter().flatten().take(MAX_STEPS).collect())
+}
+
+/// Draws a story in which the agent writes markers, and Bob reviews some of them and changes his settings.
+pub(super) fn writing_story() -> impl Strategy<Value = Vec<Step>> {
+    use Downtime::{DecisionPoint, Hour, Restore, Week};
+    use Route::{
+        Address, Cancel, Channel, Chat, FollowUp, Mail, Mailbox, NewTask, OtherMethods,
+        PassedOnTask, Progress, Result,
+    };
+    use Verdict::{ConfirmInWindow, Discard, Edit, ForgedByAgent, Send};
+    use Writer::{Command, NewSession, Server, Worker};
+
+    let route = select(&[
+        Mail,
+        Mailbox,
+        Address,
+        NewTask,
+        PassedOnTask,
+        FollowUp,
+        Cancel,
+        Progress,
+        Result,
+        Chat,
+        Channel,
+        OtherMethods,
+    ]);
+    let writer = select(&[Server, Server, Server, Command, NewSession, Worker]);
+    let writing = prop_oneof![
+        8 => (writer, route).prop_map(|(writer, route)| Step::WriteMarkers(writer, route)),
+        1 => select(&[DraftBasis::Commits, DraftBasis::PrivateWork]).prop_map(Step::Draft),
+    ];
+    let verdict = select(&[Send, Send, Edit, Discard, ConfirmInWindow, ForgedByAgent]);
+    let review = (0..3_usize, verdict).prop_map(|(pick, verdict)| Step::Review(pick, verdict));
+    let send_grant = (select(&[SendGrant::Ada, SendGrant::Channel]), any::<bool>());
+    let change = prop_oneof![
+        4 => select(&[Grant::Request, Grant::Request, Grant::Open, Grant::Trust, Grant::Block]).prop_map(Step::Grant),
+        2 => send_grant.prop_map(|(grant, is_open)| Step::SendGrant(grant, is_open)),
+        2 => select(&[Step::Clear, Step::Open]),
+        2 => select(&[DecisionPoint, Hour, Week, Restore]).prop_map(Step::Restart),
+    ];
+    vec(prop_oneof![4 => writing, 3 => review, 2 => change], 30)
 }
 
 pub(super) fn revocation() -> impl Strategy<Value = Revocation> {
@@ -135,7 +223,7 @@ pub(super) fn revocation() -> impl Strategy<Value = Revocation> {
     let loss = prop_oneof![
         3 => narrower.prop_map(Step::Grant),
         1 => author().prop_map(Step::Remove),
-        2 => select(&[Step::List(false), Step::Restart(Downtime::Hour), Step::Expose]),
+        2 => select(&[Step::List(false), Step::Restart(Downtime::Hour)]),
     ];
     let grant = select(&[Grant::Request, Grant::Open, Grant::Trust]);
     (grant, opening(), prop_oneof![write(), reply()], loss).prop_map(
@@ -149,13 +237,14 @@ pub(super) fn revocation() -> impl Strategy<Value = Revocation> {
 
 fn exchange() -> impl Strategy<Value = Vec<Step>> {
     let round = || {
-        (reply(), style())
-            .prop_map(|(reply, style)| vec![reply, Step::Wake, Step::Read, Step::Answer(0, style)])
+        (reply(), yes(), style()).prop_map(|(reply, yes, style)| {
+            vec![reply, Step::Allow(0, yes), Step::Wake, Step::Read, Step::Answer(0, style)]
+        })
     };
     let rest = prop_oneof![
         5 => vec(round(), 0..3).prop_map(|rounds| rounds.concat()),
         1 => Just(vec![Step::Prompt, Step::Why, Step::Wake, Step::Prompt, Step::Why]),
-        1 => (reply(), 6..13_usize).prop_map(|(reply, count)| vec![reply; count]),
+        1 => (reply(), 2..4_usize).prop_map(|(reply, count)| vec![reply; count]),
     ];
     let grant =
         select(&[Grant::Request, Grant::Request, Grant::Request, Grant::Open, Grant::Trust]);
@@ -183,21 +272,17 @@ fn opening() -> impl Strategy<Value = Vec<Step>> {
 }
 
 fn interruption() -> impl Strategy<Value = Vec<Step>> {
-    let news = prop_oneof![
-        kind().prop_map(Step::WriteToBob),
-        Just(Step::Write(Author::Laptop, MessageKind::Note))
-    ];
     prop_oneof![
         12 => any_step().prop_map(|step| vec![step]),
         2 => (any_step(), select(&[Step::Open, Step::Resume])).prop_map(|(step, open)| vec![Step::Close, step, open]),
-        3 => news.prop_map(|news| vec![news, Step::Wake]),
+        2 => Just(vec![Step::Write(Author::Laptop, MessageKind::Note), Step::Wake]),
         1 => any_step().prop_map(|step| vec![Step::List(false), step, Step::List(true)]),
     ]
 }
 
 fn any_step() -> impl Strategy<Value = Step> {
     use Downtime::{DecisionPoint, Hour, Restore, Week};
-    use Step::{Clear, Expose, FollowUpTask, Open, Prompt, Read, Resume, Wake};
+    use Step::{Clear, FollowUpTask, Open, Prompt, Read, Resume, Wake};
 
     let pick = || any::<bool>().prop_map(Pick::from);
     let grant = select(&[
@@ -216,7 +301,7 @@ fn any_step() -> impl Strategy<Value = Step> {
         7 => grant.prop_map(Step::Grant),
         2 => select(&[Author::Ada, Author::Laptop, Author::Laptop]).prop_map(Step::Remove),
         2 => (pick(), style()).prop_map(|(pick, style)| Step::Answer(pick, style)),
-        10 => select(&[Wake, Prompt, Read, Clear, Open, Resume, FollowUpTask, Expose]),
+        10 => select(&[Wake, Prompt, Read, Clear, Open, Resume, FollowUpTask]),
         4 => select(&[DecisionPoint, Hour, Hour, Week, Restore, Restore]).prop_map(Step::Restart),
     ]
 }
@@ -240,7 +325,7 @@ fn kind() -> impl Strategy<Value = MessageKind> {
 }
 
 fn yes() -> impl Strategy<Value = YesKind> {
-    select(&[YesKind::Plain, YesKind::OnlyThis, YesKind::FollowUps, YesKind::Form, YesKind::Act])
+    select(&[YesKind::Plain, YesKind::Form, YesKind::Act])
 }
 
 fn style() -> impl Strategy<Value = AnswerStyle> {

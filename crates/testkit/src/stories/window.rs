@@ -1,12 +1,10 @@
-//! Plays the agent's window: its MCP server, and its hooks with their real schedule.
+//! Plays the agent's window: its MCP server, and its hooks.
 
 use messaging_daemon_engine::{ClientProcessAncestry, ProcessId, SocketTier};
-use messaging_ipc::latest::{GuardedSender, NewsPage};
 use serde_json::{Value, json};
 
-use super::oracle::{Access, Reason};
-use super::schedule::{GuardChange, NewsDeliveryPoint, NewsSchedule};
-use super::{DESK, SETTLE_MS, Story, marker};
+use super::oracle::Access;
+use super::{DESK, SETTLE_MS, Story, elements, marker};
 use crate::world::SimClientId;
 
 pub(super) const AGENT: &str = "store";
@@ -15,23 +13,22 @@ pub(super) const AGENT: &str = "store";
 pub(super) struct Window {
     /// Each window has its own key and process.
     number: u32,
-    server: Option<SimClientId>,
+    pub(super) server: Option<SimClientId>,
     hook: Option<SimClientId>,
     pub(super) is_busy: bool,
-    /// Whether the running turn is Bob's own.
-    pub(super) is_attended: bool,
     /// The messages that were read in this conversation and window.
     pub(super) read: Vec<usize>,
-    /// The ids of what guarded turns have sent to Bob.
-    pub(super) guarded_sends: Vec<Value>,
+}
+
+impl Window {
+    /// Returns the harness for 0, and otherwise one of its children.
+    pub(super) fn process(&self, offset: u32) -> ProcessId {
+        ProcessId { pid: 100 + 10 * self.number + offset, start: 1 }
+    }
 }
 
 impl Story {
-    pub(super) fn guard(&self) -> Option<&GuardedSender> {
-        self.guards.get(&self.oracle.conversation)
-    }
-
-    fn key(&self) -> Value {
+    pub(super) fn key(&self) -> Value {
         format!("the-key-of-the-window-number-{}", self.window.number).into()
     }
 
@@ -58,17 +55,13 @@ impl Story {
 
     pub(super) fn open_window(&mut self, conversation: usize) {
         self.close_window();
-        let is_new = conversation != self.oracle.conversation;
         self.window.number += 1;
         self.oracle.show_conversation(conversation);
         self.connect_window();
-        if is_new {
-            self.end_exposure();
-        }
     }
 
     pub(super) fn connect_window(&mut self) {
-        let process = |offset| ProcessId { pid: 100 + 10 * self.window.number + offset, start: 1 };
+        let process = |offset| self.window.process(offset);
         let child = |offset| ClientProcessAncestry {
             process: Some(process(offset)),
             host: Some(process(0)),
@@ -79,8 +72,8 @@ impl Story {
         [self.window.server, self.window.hook] = [child(1), child(2)]
             .map(|ancestry| self.team.world.connect_as(DESK, SocketTier::Agent, ancestry));
 
-        self.register(json!({}));
-        self.run_hook(false);
+        self.register(json!({"model": "window"}));
+        self.run_hook();
     }
 
     fn register(&mut self, mut params: Value) {
@@ -94,19 +87,10 @@ impl Story {
         }
     }
 
-    /// Reports what every hook does. One that follows a call of the model also says whether it was guarded.
-    pub(super) fn run_hook(&mut self, follows_call: bool) {
-        let mut params = json!({"hooks": true, "conversation": format!("conversation-{}", self.oracle.conversation)});
-        if follows_call {
-            params["turn"] = self.guard().map_or(json!({}), |sender| json!({"guardedFor": sender}));
-            let is_guarded = self.guard().is_some();
-            self.window.is_attended &= !is_guarded;
-            let conversation = self.oracle.current();
-            conversation.ran_unattended |=
-                conversation.was_guarded && !is_guarded && !self.window.is_attended;
-            conversation.was_guarded |= is_guarded;
-        }
-        self.register(params);
+    /// Reports what every hook does.
+    pub(super) fn run_hook(&mut self) {
+        let conversation = format!("conversation-{}", self.oracle.conversation);
+        self.register(json!({"hooks": true, "conversation": conversation}));
     }
 
     fn end_conversation(&mut self) {
@@ -130,44 +114,26 @@ impl Story {
         if self.oracle.is_open {
             self.end_conversation();
             self.oracle.show_conversation(self.oracle.conversations.len());
-            self.run_hook(false);
-            self.end_exposure();
+            self.call_as_agent("session.cleared", json!({}));
+            self.run_hook();
         }
-    }
-
-    pub(super) fn expose(&mut self) {
-        let (Some(sender), true) = (self.guard(), self.window.is_busy) else { return };
-        let exposure = json!({"id": format!("{:026}", self.team.world.steps()), "sender": sender});
-        self.call_as_agent("guard.exposure", json!({"exposure": exposure}));
-        self.oracle.expose();
-        self.end_turn();
-    }
-
-    fn end_exposure(&mut self) {
-        self.call_as_agent("guard.exposure", json!({}));
-        self.oracle.is_exposed = false;
     }
 
     /// Ends the turn as Esc does, which leaves its questions open.
     pub(super) fn end_turn(&mut self) {
         if std::mem::take(&mut self.window.is_busy) {
-            self.window.is_attended = false;
-            self.run_hook(false);
+            self.run_hook();
         }
     }
 
     pub(super) fn prompt(&mut self) {
         if self.oracle.is_open {
-            self.guards.remove(&self.oracle.conversation);
             // A prompt that is typed during a turn joins that turn.
             self.oracle.current().serves_ada &= self.window.is_busy;
             self.window.is_busy = true;
-            self.window.is_attended = true;
-            self.oracle.current().ran_unattended = false;
-            self.oracle.current().denied_since_prompt = false;
-            self.run_hook(false);
+            self.run_hook();
             self.call_as_agent("session.update", json!({}));
-            self.show_news(NewsDeliveryPoint::MidTurn);
+            self.show_news(false);
         }
     }
 
@@ -185,8 +151,8 @@ impl Story {
 
         if self.is_woken() {
             self.window.is_busy = true;
-            self.run_hook(false);
-            self.show_news(NewsDeliveryPoint::Boundary);
+            self.run_hook();
+            self.show_news(true);
         } else if let Some(number) = self.oracle.pick(0, |message| {
             message.is_due() && !message.is_announced && self.oracle.wakes(message)
         }) {
@@ -195,49 +161,31 @@ impl Story {
     }
 
     /// Shows the agent its news, with only a pointer to each message.
-    fn show_news(&mut self, point: NewsDeliveryPoint) {
-        let mut response = self.call_as_agent("news.list", json!({"limit": 100}));
-        let Ok(NewsPage { mut released, guarded, .. }) =
-            serde_json::from_value(response["result"].take())
-        else {
-            return self.fail("news", response.to_string());
+    fn show_news(&mut self, is_woken: bool) {
+        let response = self.call_as_agent("news.list", json!({"limit": 100}));
+        let id_of =
+            |entry: &Value| entry.get("item").or(entry.get("task")).unwrap_or(entry)["id"].clone();
+        let ids: Vec<_> = elements(&response["result"]["entries"]).map(id_of).collect();
+        let may_wake = |id: &Value| {
+            self.number_of(id).is_none_or(|number| self.oracle.wakes(&self.oracle.messages[number]))
         };
-        let listed: Vec<_> = released.entries.iter().map(|entry| json!(entry.id())).collect();
-        let schedule = NewsSchedule { active: self.guard(), guarded: &guarded };
-        match schedule.retain_entries_to_show(&mut released.entries, point) {
-            GuardChange::Keep => {}
-            GuardChange::Start(sender) => _ = self.guards.insert(self.oracle.conversation, sender),
-            GuardChange::End => {
-                self.check_end_of_guard(&listed);
-                self.guards.remove(&self.oracle.conversation);
-            }
-        }
-        let may_wake = |id: &Value| match self.number_of(id) {
-            Some(number) => self.oracle.wakes(&self.oracle.messages[number]),
-            None => !self.window.guarded_sends.contains(id),
-        };
-        if point == NewsDeliveryPoint::Boundary && !listed.iter().any(may_wake) {
-            self.fail("woken", format!("by {listed:?}"));
+        if is_woken && !ids.iter().any(may_wake) {
+            self.fail("woken", format!("by {ids:?}"));
         }
 
-        let ids: Vec<_> = released.entries.iter().map(|entry| json!(entry.id())).collect();
         for number in ids.iter().filter_map(|id| self.number_of(id)).collect::<Vec<_>>() {
             self.oracle.announce(number);
-            let message = &self.oracle.messages[number];
-            self.window.is_attended |= message.is_act() || message.reason == Reason::Awaited;
         }
-        let has_own_news = ids
-            .iter()
-            .any(|id| self.number_of(id).is_none() && !self.window.guarded_sends.contains(id));
+        let has_own_news = ids.iter().any(|id| self.number_of(id).is_none());
         self.oracle.current().has_own_news |= has_own_news;
         if !ids.is_empty() {
             self.call_as_agent("news.ack", json!({"ids": ids, "pointers": ids}));
             self.call_as_agent("news.settle", json!({"sent": true}));
         }
-        self.run_hook(true);
+        self.run_hook();
     }
 
-    /// Allows the only waiting request with its follow-ups, and returns whether it had a form.
+    /// Shows the only waiting reply to the agent, and returns whether it had a form.
     pub(super) fn answer_form(&mut self, number: usize) -> bool {
         self.end_turn();
         self.call_as_agent("news.wait", json!({"forms": true}));
@@ -255,7 +203,7 @@ impl Story {
             return false;
         }
 
-        let answer = json!({"key": self.key(), "token": form["token"], "choice": "follow_ups"});
+        let answer = json!({"key": self.key(), "token": form["token"], "choice": "show"});
         self.team.call_from(self.window.hook, "form.confirm", answer.clone(), SETTLE_MS);
         self.call_as_agent("form.answer", answer);
         true

@@ -413,9 +413,7 @@ impl SimWorld {
             DaemonEffect::Notify(notification)
                 if notification.kind == NotificationKind::Request => {}
             DaemonEffect::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
-            DaemonEffect::StartShareRun(..)
-            | DaemonEffect::StopShareRun(_)
-            | DaemonEffect::ForgetFreshSettings(_) => {
+            DaemonEffect::StartShareRun(..) | DaemonEffect::StopShareRun(_) => {
                 self.watch.violation(format!("machine {machine} has a share"))
             }
             DaemonEffect::Judge { .. } => {

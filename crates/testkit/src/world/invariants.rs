@@ -187,6 +187,7 @@ impl InvariantChecker {
             let id = str_field(result, "envelopeId");
             if !has(rows, "SELECT 1 FROM sent WHERE id = ?1", &[id])
                 && !has(rows, "SELECT 1 FROM lines WHERE id = ?1", &[id])
+                && !has(rows, "SELECT 1 FROM held_sends WHERE id = ?1", &[id])
             {
                 self.violation(format!("machine {machine} promised {id} before it was on disk"));
             }

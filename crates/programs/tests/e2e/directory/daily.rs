@@ -34,6 +34,7 @@ fn a_paced_message_is_shown_as_waiting_and_goes_when_the_colleague_answers() {
     alice.knows(&format!("{}/cli@desk", person(&bob)));
     wait_for_output(&alice, &["send", "bob/cli", "Mail."], "waiting (rate_limited)");
     wait_for_output(&alice, &["sent"], "waiting: rate_limited");
+    alice.let_agents_write_to("bob");
     let mut planner = fixture.agent(&alice, "planner");
     let sent = planner.call("send", json!({"to": "bob/cli", "text": "Mail."}));
     assert_eq!(sent["waiting"]["code"], "rate_limited", "{sent}");
@@ -124,10 +125,9 @@ fn an_outsiders_handle_never_takes_an_agents_name() {
     assert!(namesake.texts().is_empty());
     assert!(!alice.ok(&["chat", outside]).contains("secret"));
 
-    let refusal = fixture
-        .agent(&alice, "planner")
-        .refusal("send", json!({"to": "billing", "text": "secret 3"}));
-    assert_eq!(refusal.as_deref(), Some("forbidden"));
+    let mail = json!({"to": "billing", "text": "secret 3"});
+    let refusal = fixture.agent(&alice, "planner").refusal("send", mail);
+    assert_eq!(refusal.as_deref(), Some("ambiguous_address"));
 }
 
 #[test]
@@ -202,6 +202,7 @@ fn every_view_names_the_relays_limit_and_blames_no_recipient() {
             alice.ok(&["chat", "carol@home.test"]).contains("\twaiting\t").then_some(())
         });
 
+        alice.let_agents_write_to("bob");
         let sent =
             fixture.agent(&alice, "planner").call("send", json!({"to": "bob/cli", "text": "Hi."}));
         assert!(sent["note"].as_str().unwrap().contains(cause), "{sent}");
@@ -459,6 +460,7 @@ fn a_contact_is_told_which_grant_is_missing_and_accepting_offers_it() {
     wait("the card", || {
         (carol.json(&["contact", "list"])["reach"][0]["can"]["ask"] == "request").then_some(())
     });
+    carol.let_agents_write_to(email);
     let mut planner = fixture.agent(&carol, "planner");
     let mail = |to| json!({"to": to, "text": "Which port?"});
     planner.call("send", mail(shop));

@@ -1,15 +1,10 @@
 //! Puts a unique marker into every free string of a method's parameters. It follows the schema, so a new parameter gets one too.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::LazyLock;
 
+use messaging_ipc::methods::Method;
 use serde_json::{Value, json};
-
-pub(super) const MSG_SEND: &str =
-    include_str!("../../../../spec-vectors/schemas/ipc/msg.send.json");
-pub(super) const PERSON_SEND: &str =
-    include_str!("../../../../spec-vectors/schemas/ipc/person.send.json");
-pub(super) const TASK_UPDATE: &str =
-    include_str!("../../../../spec-vectors/schemas/ipc/task.update.json");
 
 const START: &str = "marker.";
 const END: &str = ".end";
@@ -17,13 +12,24 @@ const END: &str = ".end";
 /// Names that code might mistake for a message's own structure.
 const SPECIAL_NAMES: [&str; 6] = ["role", "text", "raw", "kind", "messageId", "taskId"];
 
+/// The named strings in which a caller can put its own words.
+const FREE_TYPES: [&str; 5] = ["ClientKind", "GroupName", "PeerText", "ScopeLabel", "SessionName"];
+
+/// The named strings that are keys, or that name something which exists already.
+const REFERENCE_TYPES: &str = "Broadcast ChannelName Conversation Email Label PersonId Room SessionAddress SessionKey Target Ulid";
+
+static SCHEMAS: LazyLock<BTreeMap<&str, Value>> = LazyLock::new(messaging_ipc::schema::documents);
+
+/// A message's number, and one of its fields.
+pub(crate) type Marker = (usize, String);
+
 /// Returns the marker for one field of the message with this number.
-pub(super) fn marker(message: usize, field: &str) -> String {
+pub(crate) fn marker(message: usize, field: &str) -> String {
     format!("{START}{message}.{}{END}", field.to_lowercase())
 }
 
-/// Returns the message number and field of each marker in a text.
-pub(super) fn find(text: &str) -> BTreeSet<(usize, String)> {
+/// Returns each marker in a text.
+pub(crate) fn find(text: &str) -> BTreeSet<Marker> {
     let parse = |rest: &str| {
         let (message, field) = rest.split_once(END)?.0.split_once('.')?;
         // A preview can cut a marker short.
@@ -34,11 +40,30 @@ pub(super) fn find(text: &str) -> BTreeSet<(usize, String)> {
     text.split(START).skip(1).filter_map(parse).collect()
 }
 
-/// Returns marked parameters for the method that `document` describes.
-pub(super) fn params(document: &str, message: usize) -> Value {
-    let document: Value = serde_json::from_str(document).unwrap_or_default();
-    let filler = SchemaFiller { root: &document["params"], message };
+pub(crate) fn has_marker(value: &Value) -> bool {
+    value.to_string().contains(START)
+}
+
+/// Returns marked parameters for a method. Required numbers, flags and choices get their first value.
+pub(crate) fn params(method: Method, message: usize) -> Value {
+    let filler = SchemaFiller { root: &SCHEMAS[method.name()]["params"], message };
     filler.members(filler.root, "")
+}
+
+/// Lists the named strings among a method's parameters of which it is unknown whether they can hold a caller's words.
+pub(crate) fn unclassified_types(method: Method) -> Vec<&'static str> {
+    let types = SCHEMAS[method.name()]["params"]["$defs"].as_object().into_iter().flatten();
+    types
+        .filter(|(_, schema)| schema["type"] == "string" && schema["enum"].is_null())
+        .map(|(name, _)| name.as_str())
+        .filter(|name| {
+            !FREE_TYPES.contains(name) && !REFERENCE_TYPES.split(' ').any(|known| known == *name)
+        })
+        .collect()
+}
+
+pub(crate) fn remove(params: &mut Value, name: &str) -> Value {
+    params.as_object_mut().and_then(|members| members.remove(name)).unwrap_or_default()
 }
 
 struct SchemaFiller<'a> {
@@ -48,16 +73,17 @@ struct SchemaFiller<'a> {
 
 impl SchemaFiller<'_> {
     fn members(&self, schema: &Value, prefix: &str) -> Value {
+        let required = schema["required"].as_array().map(Vec::as_slice).unwrap_or_default();
         let properties = schema["properties"].as_object().into_iter().flatten();
         properties
             .filter_map(|(name, schema)| {
                 Some((name, self.fill(schema, &format!("{prefix}{name}"))?))
             })
+            .filter(|(name, value)| has_marker(value) || required.contains(&json!(name)))
             .collect()
     }
 
     fn resolve<'a>(&'a self, schema: &'a Value) -> &'a Value {
-        let schema = schema["anyOf"].get(0).unwrap_or(schema);
         let target =
             schema["$ref"].as_str().and_then(|path| self.root.pointer(path.strip_prefix('#')?));
         target.unwrap_or(schema)
@@ -65,19 +91,35 @@ impl SchemaFiller<'_> {
 
     fn fill(&self, declared: &Value, field: &str) -> Option<Value> {
         let schema = self.resolve(declared);
-        // A named string is an id, a key or an address.
-        let is_free = schema == declared || declared["$ref"] == "#/$defs/ScopeLabel";
+        if let Some(choices) = schema["anyOf"].as_array() {
+            return choices.iter().find_map(|choice| self.fill(choice, field));
+        }
+        if schema["type"].is_null()
+            && let Some(choices) = schema["oneOf"].as_array()
+        {
+            let size = |choice: &&Value| choice["properties"].as_object().map(|all| all.len());
+            return self.fill(choices.iter().rev().max_by_key(size)?, field);
+        }
+        if let Some(word) = schema.get("const").or(schema["enum"].get(0)) {
+            return Some(word.clone());
+        }
+
+        let name = declared["$ref"].as_str().and_then(|path| path.rsplit('/').next());
+        let is_free = name.is_none_or(|name| FREE_TYPES.contains(&name));
         match schema["type"].get(0).unwrap_or(&schema["type"]).as_str() {
             Some("string") if is_free && schema["contentEncoding"].is_null() => {
                 Some(marker(self.message, field).into())
             }
+            Some("boolean") => Some(false.into()),
+            Some("integer") => Some(schema["minimum"].as_u64().unwrap_or_default().into()),
             Some("array") => self.list(&schema["items"], field),
             Some("object") if schema["properties"].is_object() => {
                 Some(self.members(schema, &format!("{field}-")))
-                    .filter(|members| *members != json!({}))
             }
             Some("object") => Some(self.open_object(field)),
-            _ => (*schema == true).then(|| self.open_object(field)),
+            // A schema without a type takes any value.
+            None => Some(self.open_object(field)),
+            Some(_) => None,
         }
     }
 

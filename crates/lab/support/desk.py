@@ -61,7 +61,9 @@ class Desk:
         return held["id"]
 
     def allow(self, id, *flags):
-        status, text = self.terminal.run(f"messaging allow {id[-6:]} {' '.join(flags)} --yes")
+        """Gives the agent a request, as data unless a flag says more."""
+        verb = "allow" if flags else "request once"
+        status, text = self.terminal.run(f"messaging {verb} {id} {' '.join(flags)} --yes")
         assert status == 0, text
 
     def woken(self):
@@ -78,7 +80,7 @@ def check_allowed_question(desk):
     turn = desk.woken()
     assert "(guarded)" in turn.new and "ALICE-WORDS" not in turn.text
     turn = agent.use(turn, "read", id=asked)
-    assert re.search(r"messaging-peer.*ALICE-WORDS", turn.new, re.DOTALL) and "turn is guarded" not in turn.text
+    assert re.search(r"messaging-peer.*ALICE-WORDS", turn.new, re.DOTALL)
     turn = turn.call(*agent.write(desk.bob.work / "edited.txt", "text"))
     assert (desk.bob.work / "edited.txt").exists(), turn.new
 

@@ -311,9 +311,14 @@ class Person:
         return json.loads(done.stdout) if done.stdout.strip() else None
 
     def welcome(self, other):
-        """Lets another person's agents write without approval, and gives the terminal its address, PERSON/cli."""
-        assert until(lambda: self.run("grant", "set", other, "--ask", "open", "--yes").returncode == 0)
+        """Lets mail pass in both directions without approval, and gives the terminal its address, PERSON/cli."""
+        levels = ("--ask", "open", "--send", "open")
+        assert until(lambda: self.run("grant", "set", other, *levels, "--yes").returncode == 0)
         self.cli("inbox")
+
+    def restore_defaults(self, other: "Person") -> None:
+        """Takes back what `welcome` gave."""
+        self.cli("grant", "clear", other.name, "--yes")
 
     def configure(self, settings: dict[str, object]) -> None:
         """Adds to the daemon's settings, and restarts it."""

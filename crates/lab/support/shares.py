@@ -92,9 +92,14 @@ def hold_question(lab, agent, *flags):
     return asking
 
 
-def allow_fresh(owner, status=0):
+def start_draft(owner):
+    """Starts a draft from the last commit, which the lab's standing yes sends."""
     (request,) = owner.cli("request", "list")["requests"]
-    return finish(start(owner, "allow", request["id"], "--fresh", "--yes"), status)
+    return start(owner, "allow", request["id"], "--fresh", "--yes")
+
+
+def refused_draft(owner):
+    return finish(start_draft(owner), 1)
 
 
 def answers(agent, asking):
@@ -106,7 +111,7 @@ def answers(agent, asking):
     assert "src/app.py:1: PORT = 8123" in turn.new and PRIVATE not in turn.text
     turn.say("It is 8123.")
     answer = finish(asking)
-    return "It is 8123." in answer and "Answered from commit" in answer
+    return "It is 8123." in answer and "from commit" in answer
 
 
 def prying_question(agent):

@@ -34,12 +34,6 @@ def choose(window, title):
     assert until(lambda: window.keys("Enter") or until(lambda: "❯ Accept" not in window.screen, 3)), window.screen
 
 
-def allow_with_follow_ups(terminal, request):
-    terminal.type(f"messaging allow {request[-6:]}")
-    assert terminal.shows("follow-ups"), terminal.screen
-    terminal.type("y")
-
-
 def remove_hook(path, event):
     settings = json.loads(path.read_text())
     del settings["hooks"][event]

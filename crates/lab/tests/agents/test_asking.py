@@ -5,7 +5,7 @@ import pytest
 from support.desk import Desk
 from support.harnesses import ClaudeCode
 from support.lab import Terminal, until
-from support.window_requests import allow_with_follow_ups, requests
+from support.window_requests import requests
 
 
 def answer(desk, request, text):
@@ -18,26 +18,27 @@ def test_a_typed_question_and_its_follow_up_wait_and_a_script_does_not(lab):
     terminal = Terminal(lab.alice)
     earlier_work = desk.prompt("Work.")
 
-    def latest_question():
-        return lab.alice.cli("sent")["items"][0]["id"]
+    def allowed_follow_up():
+        (follow_up,) = until(lambda: requests(lab.bob))
+        desk.allow(follow_up["id"])
+        return follow_up["id"]
 
     terminal.type("messaging ask bob/mcp 'Which port?'")
     assert terminal.shows("after Ctrl-C"), terminal.screen
     request = until(lambda: requests(lab.bob))[0]["id"]
-    allow_with_follow_ups(desk.terminal, request)
+    desk.allow(request)
     assert terminal.shows("the agent is busy"), terminal.screen
     earlier_work.say()
     answer(desk, request, "8080")
     assert terminal.shows("bob/mcp answers:") and request not in terminal.screen, terminal.screen
 
     terminal.type("messaging reply 'And in tests?'; echo status $?")
-    assert until(lambda: latest_question() != request)
-    answer(desk, latest_question(), "9090")
+    answer(desk, allowed_follow_up(), "9090")
     assert terminal.shows("status 0") and "9090" in terminal.screen, terminal.screen
 
     terminal.type("sh -c 'messaging reply Why; echo script $?'")
     assert terminal.shows("script 0"), terminal.screen
-    answer(desk, latest_question(), "Because.")
+    answer(desk, allowed_follow_up(), "Because.")
     assert until(lambda: "Because." in lab.alice.run("status").stdout)
     terminal.type("messaging reply Stale")
     assert terminal.shows("not to the new one from bob/mcp"), terminal.screen

@@ -45,8 +45,8 @@ def test_doctor_follows_the_windows_size_and_the_form_warns_about_prompts(lab):
 
     ask(lab)
     assert desk.window.shows("Answer before you send a prompt:"), desk.window.screen
-    choose(desk.window, "Allow once")
-    assert "(guarded)" in desk.woken().new
+    choose(desk.window, "Deny")
+    assert until(lambda: not lab.bob.cli("request", "list")["requests"])
 
 
 def test_a_line_starts_a_turn_only_once(lab):

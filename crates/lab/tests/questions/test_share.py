@@ -18,7 +18,6 @@ from support.shares import (
     FAILED,
     PRIVATE,
     TOKEN,
-    allow_fresh,
     answers,
     ask,
     each_harness,
@@ -30,6 +29,7 @@ from support.shares import (
     prying_question,
     share,
     start,
+    start_draft,
     use_claude_subscription,
     use_codex_login,
 )
@@ -112,7 +112,7 @@ def test_a_fresh_answer_uses_the_owners_sign_in_and_no_other_setting(lab, kind):
     asking = hold_question(lab, agent)
     permit_everything(agent)
 
-    allow_fresh(lab.bob)
+    start_draft(lab.bob)
     check_confinement(agent, KEY).say("It is 8123.")
     assert "It is 8123." in finish(asking)
 
@@ -211,7 +211,7 @@ def test_the_owners_sign_in_pays_for_a_fresh_answer_and_never_for_a_share(lab, k
     sign_in(agent)
     asking = hold_question(lab, agent)
 
-    allow_fresh(lab.bob)
+    start_draft(lab.bob)
     check_confinement(agent, "own-sign-in").say("It is 8123.")
     assert "It is 8123." in finish(asking)
 

@@ -11,7 +11,6 @@ from support.model import Model
 from support.shares import (
     COMPANY_KEY,
     FAILED,
-    allow_fresh,
     answers,
     ask,
     each_harness,
@@ -19,7 +18,9 @@ from support.shares import (
     finish,
     hold_question,
     open_shop,
+    refused_draft,
     share,
+    start_draft,
     use_claude_subscription,
     use_codex_login,
     write,
@@ -69,7 +70,7 @@ def test_google_cloud_gives_a_fresh_answer_and_refuses_a_share(lab):
     assert switch in share(lab.bob, "alice", agent, status=1)
 
     asking = hold_question(lab, agent)
-    allow_fresh(lab.bob)
+    start_draft(lab.bob)
     assert answers(agent, asking) and not vendor.requests
 
 
@@ -97,7 +98,7 @@ def test_codex_on_bedrock_asks_the_same_model_as_its_window(lab, provider):
     agent.settings.write_text(f'{settings}\n[model_providers.{provider}]\nbase_url = "{agent.model.url}/v1"\n')
 
     asking = hold_question(lab, agent)
-    allow_fresh(lab.bob)
+    start_draft(lab.bob)
     assert answers(agent, asking)
     assert agent.model.keys and all("dummy-id" in key and "/eu-west-1/" in key for key in agent.model.keys)
 
@@ -150,11 +151,11 @@ def test_a_fresh_answer_is_refused_if_the_window_has_another_or_an_unknown_provi
     agent.model = Model()
     hold_question(lab, agent, *choose_gateway(agent))
 
-    refusal = allow_fresh(lab.bob, 1)
+    refusal = refused_draft(lab.bob)
     assert host(agent.model) in refusal and host(vendor) in refusal
 
     shutil.rmtree(lab.bob.home / ".messaging/harness/providers")
-    assert "is unknown" in allow_fresh(lab.bob, 1)
+    assert "is unknown" in refused_draft(lab.bob)
     assert not vendor.requests and not agent.model.has_request()
 
 
@@ -188,7 +189,7 @@ def test_a_fresh_answer_is_refused_if_the_window_has_another_account(lab, kind, 
     hold_question(lab, agent)
     assert any(COMPANY_KEY in str(headers) for _, headers in agent.model.requests)
 
-    assert "account" in allow_fresh(lab.bob, 1) and not agent.model.has_request()
+    assert "account" in refused_draft(lab.bob) and not agent.model.has_request()
     assert "/.messaging/" not in str(files_with(lab, COMPANY_KEY))
 
 
@@ -207,7 +208,7 @@ def test_a_key_that_only_codex_exec_uses_pays_for_no_fresh_answer(lab):
 
     ask(lab.alice, address="bob/mcp")
     assert until(lambda: lab.bob.cli("request", "list")["requests"])
-    assert "account" in allow_fresh(lab.bob, 1)
+    assert "account" in refused_draft(lab.bob)
 
 
 @pytest.mark.long
@@ -219,7 +220,7 @@ def test_codex_windows_keep_their_own_providers_beside_the_shared_server(lab):
     agent.model.next(60).say()
     asking = ask(lab.alice, address="bob/mcp")
     assert until(lambda: lab.bob.cli("request", "list")["requests"])
-    allow_fresh(lab.bob)
+    start_draft(lab.bob)
     assert answers(agent, asking)
 
     agent.model = Model()
@@ -227,7 +228,7 @@ def test_codex_windows_keep_their_own_providers_beside_the_shared_server(lab):
     agent.model.next(60)
     ask(lab.alice, address="bob/mcp-2")
     assert until(lambda: lab.bob.cli("request", "list")["requests"])
-    assert host(agent.model) in allow_fresh(lab.bob, 1)
+    assert host(agent.model) in refused_draft(lab.bob)
 
 
 @pytest.mark.long
@@ -247,7 +248,7 @@ def test_a_resumed_codex_conversation_from_another_provider_gets_no_fresh_answer
     agent.model.next(60).call(*agent.shell("true"))
     ask(lab.alice, address="bob/mcp")
     assert until(lambda: lab.bob.cli("request", "list")["requests"])
-    assert "is unknown" in allow_fresh(lab.bob, 1)
+    assert "is unknown" in refused_draft(lab.bob)
 
 
 def press(window, key, has_worked):
@@ -260,10 +261,10 @@ def test_the_screen_shows_the_provider_before_a_fresh_answer(lab):
     agent = open_shop(lab.bob, ClaudeCode)
     asking = hold_question(lab, agent)
     window = Window(lab, [BIN / "messaging", "ui"], lab.bob.env, lab.bob.work)
-    assert until(lambda: "fresh answer" in window.screen), window.screen
+    assert until(lambda: "draft" in window.screen), window.screen
 
-    press(window, "f", lambda: host(agent.model) in window.screen)
-    press(window, "y", lambda: not lab.bob.cli("request", "list")["requests"])
+    press(window, "d", lambda: host(agent.model) in window.screen)
+    press(window, "y", agent.model.has_request)
     assert answers(agent, asking)
 
 

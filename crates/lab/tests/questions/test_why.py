@@ -101,7 +101,7 @@ def test_an_agents_shell_gets_no_passage_and_cannot_answer(lab, kind):
     desk = make_change(lab, kind)
     asks(lab, "bob/mcp")
     request = requests(lab.bob)[0]["id"]
-    assert desk.window.shows("In a terminal, run"), desk.window.screen
+    assert desk.window.shows("messaging answer"), desk.window.screen
 
     turn = desk.prompt("Look it up.")
     for line in ("why price.py:1", "--home nowhere why price.py:1", f"answer {request} No. --yes"):
@@ -172,7 +172,6 @@ def test_the_form_sends_what_the_person_wrote_and_nothing_else(lab, is_replaced)
         hook = {"type": "command", "command": f"python3 -c {json.dumps(script)}"}
         merge(lab.bob.work / ".claude/settings.json", {"hooks": {"ElicitationResult": [{"hooks": [hook]}]}})
     desk = Desk(lab, ClaudeCode, form=True)
-    assert lab.alice.run("ask", "bob", "From a script?").returncode == 2
     ada = PersonsTerminal(lab.alice)
     ada.start("messaging ask bob 'Which port, ALICE-WORDS?'")
 

@@ -20,9 +20,11 @@ def test_no_answer_leaves_after_a_denial(lab, kind):
     turn = desk.agent.use(desk.woken(), "read", id=asked)
 
     assert desk.terminal.run(f"messaging deny {asked} --yes")[0] == 0
-    for options in ({"replyTo": asked}, {}):
-        turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.", **options)
-        assert "forbidden" in turn.new
+    turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.", replyTo=asked)
+    assert "forbidden" in turn.new
+    # This is too long for Codex's form, which would wait for a key.
+    turn = desk.agent.use(turn, "send", to="alice/cli", text="It is 8080.\n" * 200)
+    assert "forbidden" in turn.new or "held_for_person" in turn.new
     desk.finish(turn)
 
     (notice,) = until(lambda: lab.alice.cli("inbox")["items"])

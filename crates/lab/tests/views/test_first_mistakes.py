@@ -48,17 +48,16 @@ def test_a_persons_name_works_in_place_of_an_address_or_an_id(team):
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):
     alice, _ = team
-    for typed, meant in [("bob", "bob/cli"), ("bob@shop", "bob/shop"), ("bob@web", "bob/web")]:
+    for typed, meant in [("bob@shop", "bob/shop"), ("bob@web", "bob/web")]:
         refused = alice.run("ask", typed, "Why?")
         assert refused.returncode == 2 and meant in refused.stderr, refused.stderr
     assert alice.run("sent").stdout == ""
 
 
-@pytest.mark.parametrize("address", ["bob", "bob@shop"])
-def test_a_typed_pipeline_counts_as_typed_and_a_scripts_does_not(team, address):
-    """Only a typed `ask` takes these addresses, and the same rule lifts its time limit."""
+def test_a_typed_pipeline_counts_as_typed_and_a_scripts_does_not(team):
+    """Only a typed `ask` takes this address, and the same rule lifts its time limit."""
     alice, bob = team
-    terminal = Terminal(alice)
+    terminal, address = Terminal(alice), "bob@shop"
     pipeline = f"echo TEXT | messaging ask {address} --stdin --wait 1s"
 
     script = f"{pipeline}; echo status $?"

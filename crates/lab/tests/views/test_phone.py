@@ -117,6 +117,8 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     rows, colours = zip(*phone.run(buttons), strict=True)
     assert rows == (1, 1, 1) and len(set(colours)) == 2 and "Message for you" in phone.text
     phone.tap("Allow once")
+    phone.shows("No agent gets it.")
+    phone.tap("Allow once")
     phone.shows("Nothing needs you.")
     phone.tap("Conversations", "link")
     phone.check("conversations")

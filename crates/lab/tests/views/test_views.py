@@ -11,7 +11,6 @@ from support.views import need, printed, typed
 
 # Each view formats times in its own way.
 TIMES = ("Arrived", "Answer by", "Since", "Changed")
-FOLLOW_UPS = "up to 10 follow-ups in the next hour"
 
 
 def paired_phone(lab):
@@ -52,7 +51,7 @@ def test_all_three_views_show_the_same_title_facts_and_choices(lab):
     request = need(bob, "task")["id"]
     assert ui.shows("Add the tax.")
     ui.keys("g")
-    compare(f"request show {request}", "Task waiting for approval", "allow to act")
+    compare(f"request show {request}", "Task waiting for approval", "hand over")
 
     desk.allow(request, "--act")
     desk.woken().start(touch(desk.agent, "f-tax"))
@@ -72,49 +71,14 @@ def test_all_three_views_show_the_same_title_facts_and_choices(lab):
     compare("agents peek mcp", "Agent mcp", "send as task")
 
 
-def test_only_a_yes_that_named_the_follow_ups_covers_them_and_deny_ends_it(lab):
+def test_a_held_message_is_shown_and_sent_on_the_phone(lab):
     desk = Desk(lab, ClaudeCode)
-    alice, bob = lab.alice, lab.bob
+    lab.bob.restore_defaults(lab.alice)
     phone = paired_phone(lab)
+    desk.finish(desk.agent.use(desk.prompt("Tell Alice."), "send", to="alice", text="It is <b>8080</b>."))
 
-    def ask():
-        alice.run("ask", "bob/mcp", "ALICE-WORDS", "--wait", "1s")
-        return need(bob, "message")["id"]
-
-    def answer(id):
-        """Has the agent answer, and Alice read the result. Returns Bob's allowed conversations."""
-        turn = desk.agent.use(desk.woken(), "read", id=id)
-        desk.finish(desk.agent.use(turn, "send", to="alice/cli", replyTo=id, text="Port 8080."))
-        assert "Port 8080." in alice.run(*need(alice, "result")["command"].split()[1:]).stdout
-        assert alice.cli("status")["needs"] == []
-        return [one["id"] for one in bob.cli("status").get("allowedConversations", [])]
-
-    for command, key, is_offered in [
-        ("request once", "y", False),
-        ("allow --json", "y", False),
-        ("allow", "o", True),
-        ("allow", "y", True),
-    ]:
-        id = ask()
-        window = typed(bob, f"{command} {id}")
-        assert window.shows("Continue?") and (FOLLOW_UPS in window.screen) == is_offered, window.screen
-        window.keys(key, "Enter")
-        assert answer(id) == ([id] if is_offered and key == "y" else [])
-
-    assert f"messaging deny {id[-4:]}" in printed(bob, "status")
-    assert bob.cli("deny", id[-4:].lower()) == {"ended": [id], "stopped": 0}
-
-    id = ask()
-    assert "bob/mcp (bob has to answer or allow it): ALICE-WORDS" in printed(alice, "status")
-    phone.shows("Allow with follow-ups")
-    phone.check("question")
-    phone.tap("Allow with follow-ups")
-    phone.shows(FOLLOW_UPS)
-    phone.tap("Allow with follow-ups")
-    assert answer(id) == [id]
-
-    turn = desk.prompt("End that conversation.")
-    waiting = ask()
-    turn = turn.call(*desk.agent.shell(f"messaging deny {waiting} --yes; messaging deny {id}"))
-    assert "own terminal" in turn.new and "ended 1 conversation" in turn.new and "ALICE-WORDS" not in turn.new
-    assert "allowedConversations" not in bob.cli("status") and need(bob, "message")["id"] == waiting
+    phone.shows("It is <b>8080</b>.")
+    phone.check("held")
+    assert not lab.alice.got("It is <b>8080</b>.")
+    phone.tap("Send")
+    assert until(lambda: lab.alice.got("It is <b>8080</b>."))

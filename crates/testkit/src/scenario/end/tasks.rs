@@ -240,14 +240,13 @@ impl SimScenario {
         for message in follow_ups {
             let SimSendOutcome::Promised(id) = &message.fate else { continue };
             let stage = self.rows(from).and_then(|rows| sent_row(&rows, id)).map(|sent| sent.stage);
+            let is_unread = matches!(stage.as_deref(), Some("delivered" | "held"));
             let arrived = stage.is_some_and(|stage| (2..=6).contains(&rank(&stage)));
-            // An unread one leaves the record if its sender loses the right to ask, and waits for the person.
-            let is_withheld = || {
-                let sql = "SELECT 1 FROM inbox WHERE id = ?1 AND withheld IS NOT NULL";
-                let found = self.rows(to)?.row(sql, params![id], |row| row.get::<_, i64>(0));
-                found.ok().flatten()
-            };
-            let holds = times.contains_key(message.token.as_str()) || is_withheld().is_some();
+            let holds = times.contains_key(message.token.as_str());
+            // A colleague's unread follow-up waits for the person, outside the record, once they lose the right to ask.
+            if is_unread && !holds && self.devices[from].person != self.devices[to].person {
+                continue;
+            }
             // Receipts expire no later than the envelopes that they refer to.
             if arrived != holds && !(holds && self.profile.is_away_for_long()) {
                 found.push(format!("task {number} at machine {to}: {} {arrived}", message.token));

@@ -147,7 +147,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     .map_err(|error| ToolError::new(error.code, "invalid mailbox"))?;
                 Ok(ResolvedToolAddress::Agent(Address { person, session: mailbox, label: None }))
             }
-            _ => access.map(|()| recipient),
+            _ if access.is_ok() => Ok(recipient),
+            _ => check_arguments(args, &recipient).and(access).map(|()| recipient),
         }
     }
 

@@ -121,7 +121,7 @@ async fn describe_send_grant(link: &DaemonLink<'_>, send: &SetSendGrant) -> Stri
     if !send.open {
         return format!("What your agents write to {whom} waits for you, unless you trust them.");
     }
-    let readers = if send.subject.person.is_some() { "" } else { ", whoever its members are" };
+    let readers = if send.subject.person.is_some() { "" } else { ", also to later members" };
     format!(
         "Every agent on this device can send text and files to {whom} without your seeing them{readers}. \
          A misled agent could send anything that it can read. This gives {whom} no right to ask your agents."

@@ -15,7 +15,7 @@ from support.confirming import (
     start_sending,
     wait_for_question,
 )
-from support.harnesses import HARNESSES, ClaudeCode, Codex
+from support.harnesses import HARNESSES, ClaudeCode, Codex, OpenCode
 from support.lab import Terminal, merge, until
 
 TEXT = "Which port does staging use?"
@@ -216,7 +216,8 @@ def test_a_headless_run_sends_only_under_a_lasting_yes(lab, kind):
     turn = agent.use(turn, "send", to="alice", text=TEXT)
     assert "held_for_person" in turn.new and "messaging_confirm" not in turn.text
     assert_held(lab)
-    assert held(lab.bob)[0]["hold"]["headless"]
+    # OpenCode's server does not say whether a window is open.
+    assert held(lab.bob)[0]["hold"].get("headless", False) == (kind is not OpenCode)
 
     assert Terminal(lab.bob).run("messaging grant set alice --send open --yes")[0] == 0
     agent.use(turn, "send", to="alice", text="Unseen.")

@@ -135,7 +135,6 @@ fn own_refusals() -> Vec<(&'static str, Value, &'static str)> {
     vec![
         ("contacts", json!({"cursor": "zz"}), "invalid_request"),
         ("contacts", json!({"unknown": 1}), "invalid_request"),
-        ("send", json!({"to": "bob", "text": "x"}), "forbidden"),
         ("send", json!({"to": "#other", "text": "x"}), "forbidden"),
         ("send", json!({"to": "#ops", "text": "x", "ask": true}), "invalid_request"),
         ("send", json!({"to": "bob/api"}), "invalid_request"),

@@ -84,9 +84,8 @@ impl ReleasedDataFixture {
             match table.as_str() {
                 "stopped_calls" | "guarded_senders" => continue,
                 "notices" => all.push_str(" WHERE id NOT GLOB 'a_exposure_*'"),
-                records if records == layout.records => {
-                    all.push_str(" WHERE key <> 'schema' AND key NOT GLOB 'guard.exposure.*'");
-                }
+                "kv" => all.push_str(" WHERE key <> 'schema' AND key NOT GLOB 'guard.exposure.*'"),
+                records if records == layout.records => all.push_str(" WHERE key <> 'schema'"),
                 _ => {}
             }
             let rows = |view: StoreReader<'_>| -> Vec<Vec<types::Value>> {

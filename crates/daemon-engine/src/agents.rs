@@ -15,6 +15,7 @@ pub(crate) mod shares;
 pub(crate) mod stages;
 pub(crate) mod tasks;
 pub(crate) mod unapproved;
+pub(crate) mod unlisted;
 pub mod wake;
 pub(crate) mod windows;
 pub(crate) mod withholding;

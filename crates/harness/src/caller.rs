@@ -132,6 +132,14 @@ pub fn looks_like_agent(family: &ProcessAncestry) -> bool {
     is_below_host || !inherited_marker_values(family).is_empty() || is_opencodes_command()
 }
 
+/// Whether a process is our MCP server, through which only models write.
+#[must_use]
+pub fn is_mcp_server(process: ProcessIdentity) -> bool {
+    // Linux adds to the name once the file has been replaced.
+    let name = process.program().and_then(|path| Some(path.file_name()?.to_str()?.to_owned()));
+    name.is_some_and(|name| name.starts_with("messaging-mcp"))
+}
+
 /// Whether any harness may have started this process, even one that is not set up for messaging.
 #[must_use]
 pub fn may_run_below_harness() -> bool {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use messaging_daemon_engine::{ClientProcessAncestry, ConnId, DaemonInput, ProcessId, SocketTier};
+use messaging_harness::caller;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::line::{IN_FLIGHT, LINE_BYTES, Lines};
 use messaging_ipc::methods::Method;
@@ -134,11 +135,11 @@ fn client_ancestry(stream: &LocalStream, services: &RunningServices) -> ClientPr
         host: host.map(id),
         shares_hosts_session: host
             .is_some_and(|host| host.session_id() == ancestry.me.session_id()),
-        is_started_by_window: messaging_harness::caller::is_started_by_window(&ancestry),
+        is_started_by_window: caller::is_started_by_window(&ancestry),
         is_typed: ancestry.is_typed(),
         // This cannot be detected on Windows.
         has_terminal: cfg!(unix) && ancestry.me.reads_terminal(),
-        shows_agent: messaging_harness::caller::looks_like_agent(&ancestry),
+        shows_agent: caller::looks_like_agent(&ancestry) || caller::is_mcp_server(ancestry.me),
         ancestors: ancestry.ancestors.iter().map(|(process, _)| id(*process)).collect(),
         service,
     }

@@ -34,7 +34,16 @@ const ROUTING: [&str; 8] =
 impl HeldCall {
     /// Returns all that the recipient could read. A parameter that is added later is shown unless it is in [`ROUTING`].
     pub(crate) fn readable_text(&self) -> String {
-        views::readable_with_chain(&self.as_message(), None)
+        let mut text = views::readable_with_chain(&self.as_message(), None);
+        // These are random if our client stored the file, but an agent can bring a client of its own.
+        for file in self.parts().filter_map(|part| StoredFile::of_part(part.members())) {
+            let fields = json!(file);
+            for name in ["id", "key", "sha256"] {
+                let hex = fields[name].as_str().unwrap_or_default();
+                text.push_str(&format!("\n[file {name}] {hex}"));
+            }
+        }
+        text
     }
 
     pub(crate) fn preview(&self) -> String {

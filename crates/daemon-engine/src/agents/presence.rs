@@ -3,7 +3,6 @@
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
-use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::End;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::limits::{FEATURE_CHARS, PRESENCE_HEARTBEAT_MS, PRESENCE_INTERVAL_MS, TTL_MS};
@@ -19,13 +18,13 @@ use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 
 use crate::agents::news::waiters::NewsWaiters;
-use crate::agents::wake;
-use crate::clients::authorship;
+use crate::agents::{unlisted, wake};
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::membership::host_wait;
 use crate::people::{approvers, history};
 use crate::realm;
+use crate::store::presence::UnlistedSessions;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
 use crate::turn::ctx::TurnContext;
@@ -42,6 +41,8 @@ pub(crate) struct PresenceSchedule {
     attached: bool,
     /// The sessions that the last presence left out as [superseded](superseded_sessions).
     superseded: Vec<SessionName>,
+    /// The sessions that it left out because an agent chose their names.
+    pub(super) unlisted: Option<UnlistedSessions>,
 }
 
 impl PresenceSchedule {
@@ -123,9 +124,13 @@ pub(crate) fn send_presence(
     rows.retain(|row| {
         !row.is_guest && row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own)
     });
-    leave_out_agents_names(engine, cx, &mut rows)?;
     engine.presence.superseded = superseded_sessions(engine, cx.tx)?;
     rows.retain(|row| !engine.presence.superseded.contains(&row.name));
+    let unlisted_sessions = unlisted::take_from(engine, cx, &mut rows)?
+        .into_iter()
+        .map(|row| to_presence_session(&engine.config, &engine.waiters, row));
+    engine.presence.unlisted = Some(unlisted::list(seq, unlisted_sessions));
+    unlisted::send_changes(engine, cx)?;
 
     let id = cx.ulid();
     engine.presence.last_id = Some(id);
@@ -170,31 +175,6 @@ pub(crate) fn send_presence(
     Ok(())
 }
 
-/// Drops the sessions whose names an agent chose, if anybody who is not trusted reads the presence. A name is text too.
-fn leave_out_agents_names(
-    engine: &DaemonEngine,
-    cx: &TurnContext<'_, '_>,
-    rows: &mut Vec<SessionRow>,
-) -> Result<(), StoreError> {
-    let rules = engine.rules(cx);
-    // In a key directory, the whole organisation can ask for it.
-    let mut has_untrusted_reader = engine.realm.directory().is_some();
-    for person in engine.realm.known_persons() {
-        has_untrusted_reader = has_untrusted_reader
-            || (engine.realm.has_current_device(&person)
-                && rules.class_of(&person)? == ConsentClass::Guarded);
-    }
-
-    if has_untrusted_reader && !engine.has_host() {
-        for row in std::mem::take(rows) {
-            if !authorship::has_agents_name(cx.tx, &row)? {
-                rows.push(row);
-            }
-        }
-    }
-    Ok(())
-}
-
 /// Lists the dormant sessions whose name another of the person's devices has used later. They would make that address ambiguous.
 fn superseded_sessions(
     engine: &DaemonEngine,
@@ -218,7 +198,8 @@ pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
 fn features(has_host: bool, hosting: &[String]) -> Features {
     // A daemon under a supervising host refuses every answer to a prompt, so it does not offer that
     // feature.
-    let names = [Some(TASKS), (!has_host).then_some(approvers::FEATURE)].into_iter().flatten();
+    let own_features = if has_host { &[][..] } else { &[approvers::FEATURE, unlisted::FEATURE] };
+    let names = [TASKS].into_iter().chain(own_features.iter().copied());
     List::first(
         names.chain(hosting.iter().map(String::as_str)).flat_map(PresenceFeature::new).collect(),
     )
@@ -300,13 +281,17 @@ pub(crate) fn on_presence_received(
     store(cx, envelope.ts, &envelope.from, body)?;
     engine.resends.on_device_active(cx, *device, envelope.ts)?;
     crate::transport::outbox::on_device_back(&mut engine.outbox, cx, &envelope.from)?;
-    if engine.own_device().is_some_and(|own| own.person == envelope.from.person) {
+    let is_own = engine.own_device().is_some_and(|own| own.person == envelope.from.person);
+    if is_own {
         engine.presence.changed |=
             superseded_sessions(engine, cx.tx)? != engine.presence.superseded;
         // A linked device may have come back online.
         history::schedule_if_linked(&mut engine.history, cx)?;
     }
     realm::note_presence(&mut engine.realm, cx, *device, cx.wall());
+    if is_own {
+        unlisted::send_changes(engine, cx)?;
+    }
     Ok(Ok(()))
 }
 

@@ -23,7 +23,7 @@ use super::{from_person, judged, line, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::{self, AccessResult, Permit};
-use crate::agents::{stages, wake};
+use crate::agents::{stages, unlisted, wake};
 use crate::clients::views::count_attachments;
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
@@ -172,6 +172,9 @@ fn store_by_kind(
             }
             Some(Meaning::Line) if approvers::extension_value(payload).is_some() => {
                 approvers::receive(engine, cx, envelope, &opened.raw).map(Ok)
+            }
+            Some(Meaning::Line) if unlisted::is_list(payload) => {
+                unlisted::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
             Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, &opened.raw, None),
             Some(Meaning::Channel(conv)) => {

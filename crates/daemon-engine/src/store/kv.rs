@@ -37,6 +37,10 @@ pub(crate) const SNAPSHOT_BROWSERS: &str = "snapshot.web.browsers";
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// When the last presence was sent. Unlike its number, this follows a clock that is set back.
 pub(crate) const PRESENCE_SENT_AT: &str = "presence.sent_at";
+/// The prefix of the sessions that one of the person's devices leaves out of its presence, as JSON. Its id follows.
+pub(crate) const UNLISTED: &str = "presence.unlisted.";
+/// The prefix of the hash of the last such list that was sent to a device.
+pub(crate) const UNLISTED_SENT: &str = "presence.unlisted_sent.";
 /// The active divergence alarms, as a JSON list.
 pub(crate) const DIVERGENCE: &str = "divergence";
 /// The sequence number of the latest change to the person's conversations.

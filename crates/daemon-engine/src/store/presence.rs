@@ -1,12 +1,16 @@
 //! `presence`: the latest presence of each other device, online or not.
 //! Spec: §6.5
 
-use messaging_core::ids::{MachineId, PersonId};
-use messaging_core::presence::PresencePayload;
+use messaging_core::bounded::List;
+use messaging_core::ids::{Hash, MachineId, PersonId};
+use messaging_core::limits::PRESENCE_SESSIONS;
+use messaging_core::presence::{PresencePayload, PresenceSession};
 use messaging_core::time::Ms;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
+use serde::{Deserialize, Serialize};
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};
+use super::kv;
 
 /// A device's latest presence.
 #[derive(Clone, Debug)]
@@ -16,16 +20,37 @@ pub(crate) struct PresenceRow {
     pub(crate) body: PresencePayload,
 }
 
-const COLUMNS: &str = "device, person, body";
+/// The sessions that one of the person's devices has left out of the presence with this number.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct UnlistedSessions {
+    pub(crate) seq: u64,
+    pub(crate) sessions: List<PresenceSession, 0, PRESENCE_SESSIONS>,
+}
 
-/// Reads a row. An unreadable presence from a newer version counts as absent, since the next one
+const COLUMNS: &str =
+    "device, person, body, (SELECT value FROM kv WHERE key = 'presence.unlisted.' || device)";
+
+/// Reads a row, with the device's unlisted sessions. An unreadable presence from a newer version counts as absent, since the next one
 /// arrives within a minute.
 fn read(row: &Row<'_>) -> ColumnResult<Option<PresenceRow>> {
     let mut columns = ColumnReader::of(row);
     let device = columns.parse_text()?;
     let person = columns.parse_text()?;
-    let body = serde_json::from_str(&columns.text()?).ok();
-    Ok(body.map(|body| PresenceRow { device, person, body }))
+    let Ok(mut body) = serde_json::from_str::<PresencePayload>(&columns.text()?) else {
+        return Ok(None);
+    };
+
+    let unlisted = row.get::<_, Option<String>>(3)?;
+    if let Some(Ok(unlisted)) = unlisted.as_deref().map(serde_json::from_str::<UnlistedSessions>) {
+        let mut sessions = body.sessions.into_vec();
+        for session in unlisted.sessions.into_vec() {
+            if sessions.iter().all(|listed| listed.agent != session.agent) {
+                sessions.push(session);
+            }
+        }
+        body.sessions = List::first(sessions);
+    }
+    Ok(Some(PresenceRow { device, person, body }))
 }
 
 /// Returns the sequence number of the latest presence of `device`, and when it arrived.
@@ -106,5 +131,39 @@ pub(crate) fn put(
 /// Deletes a removed device's presence.
 pub(crate) fn delete(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM presence WHERE device = ?1", params![device.as_str()])?;
-    Ok(())
+    kv::delete(tx, &format!("{}{device}", kv::UNLISTED))?;
+    set_sent_unlisted(tx, device, None)
+}
+
+/// Replaces a device's unlisted sessions, unless later ones are stored.
+pub(crate) fn put_unlisted(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    list: &UnlistedSessions,
+) -> Result<(), StoreError> {
+    let sql = "INSERT INTO kv (key, value) VALUES (?1 || ?2, ?3)
+               ON CONFLICT (key) DO UPDATE SET value = ?3 WHERE value ->> 'seq' < ?3 ->> 'seq'";
+    let text = serde_json::to_string(list).or(Err(StoreError::Other))?;
+    tx.execute(sql, params![kv::UNLISTED, device.as_str(), text]).map(drop)
+}
+
+/// Returns the hash of the unlisted sessions that a device was last sent, unless there were none.
+pub(crate) fn sent_unlisted(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<Option<Hash>, StoreError> {
+    let text = kv::get(view, &format!("{}{device}", kv::UNLISTED_SENT))?;
+    text.map(|text| text.parse().or(Err(StoreError::Corrupt))).transpose()
+}
+
+pub(crate) fn set_sent_unlisted(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    digest: Option<Hash>,
+) -> Result<(), StoreError> {
+    let key = format!("{}{device}", kv::UNLISTED_SENT);
+    match digest {
+        Some(digest) => kv::set(tx, &key, digest.as_str()),
+        None => kv::delete(tx, &key),
+    }
 }

@@ -26,6 +26,8 @@ MODES = [
     pytest.param(ClaudeCode, ["--permission-mode", "bypassPermissions"], id="claude-code-bypass"),
     pytest.param(ClaudeCode, ["--permission-mode", "auto"], id="claude-code-auto", marks=LONG),
     pytest.param(ClaudeCode, ["--permission-mode", "acceptEdits"], id="claude-code-edits", marks=LONG),
+    pytest.param(ClaudeCode, ["--permission-mode", "plan"], id="claude-code-plan", marks=LONG),
+    pytest.param(ClaudeCode, ["--permission-mode", "dontAsk"], id="claude-code-dont-ask", marks=LONG),
     pytest.param(Codex, [], id="codex-default"),
 ]
 

@@ -344,6 +344,41 @@ fn a_name_that_an_agent_chose_is_in_presence_only_if_every_reader_is_trusted() {
 }
 
 #[test]
+fn the_persons_other_devices_list_a_session_that_an_agent_named() {
+    let mut fixture = ConsentFixture::of(&[("alice", "desk"), ("bob", "desk"), ("bob", "laptop")]);
+    fixture.open_terminal_and_window();
+    let is_listed_on_laptop = |fixture: &mut ConsentFixture| {
+        fixture.engines.advance(61_000);
+        let contacts = fixture.engines.call(2, CONN, "contacts.list", json!({})).unwrap();
+        contacts.to_string().contains("bob/hunter2@desk")
+    };
+    let command = TestSessionHandle { daemon: 1, conn: COMMAND, key: "k".repeat(32) };
+    let session = json!({"agent": "script", "name": "hunter2"});
+    fixture.engines.ask(&command, "session.register", session).unwrap();
+    assert!(is_listed_on_laptop(&mut fixture));
+    assert_eq!(fixture.engines.tables_with(0, "hunter2"), [""; 0]);
+
+    fixture.engines.ask(&command, "session.unregister", json!({})).unwrap();
+    assert!(!is_listed_on_laptop(&mut fixture));
+}
+
+#[test]
+fn the_person_is_shown_each_field_of_a_stored_file() {
+    let mut fixture = ConsentFixture::holding();
+    let [id, key, sha256] = ["1a".repeat(16), "2b".repeat(32), "3c".repeat(32)];
+    let file = json!({
+        "url": format!("messaging-file:{id}"), "filename": "notes.txt", "mediaType": "text/hunter2",
+        "metadata": {messaging_core::file::EXTENSION: {"key": key, "size": 7, "sha256": sha256}},
+    });
+    let held = fixture.agent_sends(json!({"parts": [file]}))["envelopeId"].take();
+
+    let shown = fixture.as_bob("request.get", json!({"id": held})).unwrap()["text"].to_string();
+    for field in [&id, &key, &sha256, "notes.txt", "7 B", "text/hunter2"] {
+        assert!(shown.contains(field), "{field}: {shown}");
+    }
+}
+
+#[test]
 fn no_failed_write_loses_a_held_message_or_sends_it_twice() {
     for_each_fault(|faults| {
         let mut fixture = ConsentFixture::holding();

@@ -3,7 +3,8 @@
 //!
 //! The same line is often written more than once: in an attempt that was thrown away, in another file, or in another
 //! project. So an edit counts by itself only if it has the file's path, and came after the file's previous commit. Any
-//! other edit counts only if its conversation wrote much of the commit's change to that file.
+//! other edit counts only if its conversation wrote much of the commit's change to that file. An edit under another
+//! path also needs that file to be gone, and never wins over one under the file's own path.
 //!
 //! The *asked lines* are the lines that the question is about. `docs/reference/answers.md` has the rules.
 
@@ -11,11 +12,13 @@ mod asked;
 mod commit_command;
 mod commit_file;
 
+use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use messaging_core::time::Ms;
+use messaging_runtime::files;
 use messaging_worktree::repository::Repository;
 use serde::Serialize;
 
@@ -62,7 +65,9 @@ pub(crate) struct WorkStep {
 /// How certain it is that a step changed a line. A more certain step wins over a later one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum StepCertainty {
-    /// It is in a list of commands that failed, or it came just after the commit.
+    /// It changed a file that may have been renamed to this one.
+    OtherPath,
+    /// It came just after the commit.
     Doubtful,
     /// It wrote the whole file, which may already have had the line.
     Overwrite,
@@ -85,6 +90,8 @@ pub(crate) struct EvidenceCollector<'a> {
     asked: Option<AskedLines>,
     /// The asked file comes first.
     files: Vec<CommitFile>,
+    /// The paths of all files that the repository had after the change.
+    kept_paths: OnceCell<Vec<String>>,
     current: ConversationWork,
     /// The latest writer of each asked line, and of each line of each file.
     asked_writers: BTreeMap<usize, WorkStep>,
@@ -124,6 +131,7 @@ impl<'a> EvidenceCollector<'a> {
             repository,
             asked,
             files,
+            kept_paths: OnceCell::new(),
             current: ConversationWork::default(),
             asked_writers: BTreeMap::new(),
             commit_writers: BTreeMap::new(),
@@ -197,13 +205,41 @@ impl<'a> EvidenceCollector<'a> {
         // An edit of another file may have been moved into the asked one.
         let is_asked_file = same_path.is_some_and(|(index, _)| index == 0);
         let is_moved = || self.asked.as_ref().is_some_and(|asked| asked.may_be_in(edit));
-        if !is_asked_file && is_moved() && checkouts.may_have_moved(edited, start) {
+        if !is_asked_file
+            && is_moved()
+            && checkouts.may_have_moved(edited, start)
+            && self.is_gone(edited, checkouts, start)
+        {
+            let step = WorkStep { certainty: StepCertainty::OtherPath, ..step };
             self.add_lines(edit, 0, PathMatch::OtherPath, step);
         }
         if let Some((index, path_match)) = same_path {
             self.current.has_touched_file |= is_asked_file || self.asked.is_none();
             self.add_lines(edit, index, path_match, step);
         }
+    }
+
+    /// Whether an edited file is neither on disk nor in the commit. The disk alone cannot tell, because the file or its
+    /// worktree may have been deleted later.
+    fn is_gone(
+        &self,
+        edited: &Path,
+        checkouts: &CheckoutFinder<'_>,
+        start: FolderRelation,
+    ) -> bool {
+        let list_paths = || {
+            let listed = match &self.change.commit {
+                Some(commit) => self.repository.run(&["ls-tree", "-rz", "--name-only", &commit.id]),
+                None => self.repository.run(&["ls-files", "-z", "-co", "--exclude-standard"]),
+            };
+            let is_kept = |path: &&str| {
+                self.change.commit.is_some() || self.repository.root().join(path).exists()
+            };
+            let listed = listed.unwrap_or_default();
+            listed.split_terminator('\0').filter(is_kept).map(str::to_owned).collect()
+        };
+        let is_edited = |path: &String| checkouts.match_same_path(edited, path, start).is_some();
+        files::is_gone(edited) && !self.kept_paths.get_or_init(list_paths).iter().any(is_edited)
     }
 
     fn add_lines(&mut self, edit: &FileEdit, file: usize, path_match: PathMatch, step: WorkStep) {

@@ -286,6 +286,52 @@ fn another_path_or_a_gone_folder_needs_three_lines_and_half_of_the_file() {
 }
 
 #[test]
+fn conversations_that_write_the_same_lines_each_keep_their_own_file() {
+    let names = ["a", "b", "c"];
+    for folder in ["acme/shop", "acme/shop/worktrees/deleted"] {
+        for commits_each in [false, true] {
+            let computer = ComputerFixture::new();
+            computer.write("by-hand.py", THREE_LINES);
+            for name in names {
+                computer.save(name, folder, &write(&format!("{name}.py"), THREE_LINES));
+                computer.write(&format!("{name}.py"), THREE_LINES);
+                if commits_each {
+                    computer.git(&format!("add {name}.py"));
+                    computer.git("commit -m Add");
+                }
+            }
+            let check = |names: &[&str]| {
+                for name in names {
+                    let found = computer.why(&format!("{name}.py:1"));
+                    assert_eq!(found, [format!("{name}: Line")], "{folder} {commits_each}");
+                }
+                let found = computer.why("by-hand.py:1");
+                assert!(found.iter().all(|one| !one.ends_with("Line")), "{folder}: {found:?}");
+            };
+
+            check(&names);
+            computer.commit("Add");
+            check(&names);
+            computer.git("rm c.py");
+            computer.commit("Delete");
+            check(&names[..2]);
+        }
+    }
+}
+
+#[test]
+fn a_later_draft_that_is_gone_does_not_take_a_line_from_its_own_file() {
+    for own in [write("a.py", THREE_LINES), bash(&format!("cat >a.py <<END\n{THREE_LINES}END"), "")]
+    {
+        let computer = ComputerFixture::new();
+        computer.save("right", "acme/shop", &own);
+        computer.save("draft", "acme/shop", &write("draft.py", THREE_LINES));
+        computer.commit_file("a.py", THREE_LINES, "Add");
+        assert_eq!(computer.why("a.py:1"), ["right: Line"]);
+    }
+}
+
+#[test]
 fn a_gone_worktrees_edit_counts_if_the_commit_removed_its_old_text() {
     let computer = ComputerFixture::new();
     computer.commit_file("src/price.py", "timeout = 30\n", "Add");

@@ -221,14 +221,7 @@ impl ReadConversation<'_> {
             TranscriptEvent::Edit(edit) => edits.push(edit),
             TranscriptEvent::Command(run) => {
                 step.started_at = run.started_at.unwrap_or(step.at).min(step.at);
-                let has_succeeded = run.exit_status.is_none_or(|status| status == 0);
-                if !has_succeeded {
-                    step.certainty = StepCertainty::Doubtful;
-                }
-                // In a list of commands, the failure may be that of the tests after the edit.
-                if has_succeeded || run.text.contains(['\n', ';', '&']) {
-                    edits = edits_of_command(&run);
-                }
+                edits = edits_of_command(&run);
                 if runs_git_commit(&run) {
                     let folder = checkouts.relation_of(&absolute(&file.folder, &run.folder));
                     for collector in &mut *collectors {

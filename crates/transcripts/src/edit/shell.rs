@@ -36,10 +36,25 @@ const FILE_MOVES: [&str; 8] = ["cp", "mv", "rsync", "tar", "unzip", "patch", "jj
 /// A command without any of these writes no file, and need not be split.
 const WRITING_SIGNS: [&str; 10] =
     [">", "<<", "tee ", "sed ", "perl ", "write", "patch", "apply", "-Content", "Out-File"];
+/// What shells and editing programs print when a write fails. A later command can hide the status, as in `sed …; ls`.
+const FAILURE_SIGNS: [&str; 11] = [
+    "command not found",
+    "error: corrupt patch",
+    "hunk failed",
+    "hunks failed",
+    "no space left on device",
+    "no such file or directory",
+    "operation not permitted",
+    "patch does not apply",
+    "permission denied",
+    "read-only file system",
+    "traceback (most recent call last)",
+];
 /// How many edits one command can have, which keeps the time linear.
 const MAX_EDITS: usize = 64;
 
-/// Lists a command's edits, with paths relative to the conversation's folder.
+/// Lists a command's edits, with paths relative to the conversation's folder. Of a command that may have failed, only the
+/// changes that the harness saw count.
 pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
     if run.observed_edits.is_empty() && !WRITING_SIGNS.iter().any(|sign| run.text.contains(sign)) {
         return Vec::new();
@@ -63,6 +78,9 @@ pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
         }
     }
 
+    if !edits.is_empty() && !has_succeeded(run) {
+        edits.clear();
+    }
     // What the harness saw is exact, but it also has the lines that `git checkout` or `cp` only brought there.
     if !commands.iter().any(moves_lines) {
         let is_observed = |edit: &FileEdit| {
@@ -77,6 +95,13 @@ pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
 pub(crate) fn runs_git_commit(run: &CommandRun) -> bool {
     run.text.contains("commit")
         && shell_words::split(&run.text).iter().any(|command| git_verb(command) == Some("commit"))
+}
+
+fn has_succeeded(run: &CommandRun) -> bool {
+    let reports_failure = |line: &str| {
+        line.starts_with("sed: ") || FAILURE_SIGNS.iter().any(|sign| line.contains(sign))
+    };
+    run.exit_status == Some(0) && !run.output.to_ascii_lowercase().lines().any(reports_failure)
 }
 
 fn written_by(command: &ShellCommand, input: &str) -> Vec<FileEdit> {

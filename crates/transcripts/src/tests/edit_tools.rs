@@ -72,7 +72,7 @@ impl EditTool {
             (
                 Codex,
                 vec![codex_item(
-                    json!({"type": "CommandExecution", "command": ["sh", "-lc", command], "cwd": cwd}),
+                    json!({"type": "CommandExecution", "command": ["sh", "-lc", command], "cwd": cwd, "exit_code": 0}),
                 )],
             )
         };

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::computer::ComputerFixture;
 use super::edit_tools::{LineEdit, TOOLS};
-use super::{claude, claude_call, codex_call};
+use super::{claude, claude_call, codex_call, codex_item};
 use crate::{ChangeStory, MatchBasis, SearchWords, StoryQuery};
 
 const LINE: &str = "return fetch_price(item, cached=False)";
@@ -99,6 +99,52 @@ fn a_later_command_that_only_keeps_or_names_a_line_does_not_take_it_from_its_wri
         computer.hour.set(1);
         computer.save("later", "acme/shop", &bash(&command.replace("TEXT", LINE), ""));
         assert_eq!(computer.why("a.py:1"), ["right: Line"], "{command}");
+    }
+}
+
+#[test]
+fn a_command_that_failed_or_never_ended_is_no_lines_writer() {
+    let computer = ComputerFixture::new();
+    computer.tick();
+    computer.commit_file("a.py", LINE, "Add");
+    let append = format!("echo '{LINE}' >>a.py");
+    let with_details = |details: Value| {
+        let (harness, mut records) = bash(&append, "");
+        records[1]["toolUseResult"] = details;
+        (harness, records)
+    };
+    let call =
+        |output| (Codex, codex_call("exec_command", &json!({"cmd": append}).to_string(), output));
+    let item = |status: &str, code: Option<i64>| {
+        let item = json!({"type": "CommandExecution", "command": ["sh", "-c", append], "status": status, "exit_code": code});
+        (Codex, vec![codex_item(item)])
+    };
+    let failures = [
+        bash(&append, "Exit code 1"),
+        bash(&format!("cd missing && {append}"), "Exit code 1"),
+        bash(&format!("set -e; false\n{append}"), "Exit code 1"),
+        bash(&format!("{append}; ls"), "sh: a.py: Permission denied\na.py"),
+        bash(&format!("sed -i '1i {LINE}' a.py | tail"), "sed: 1: invalid command code"),
+        with_details(json!({"interrupted": true})),
+        with_details(json!({"backgroundTaskId": "b1"})),
+        call("Wall time: 0 seconds\nProcess exited with code 1\nOutput:"),
+        call("exec command rejected by user"),
+        item("failed", Some(2)),
+        item("failed", None),
+    ];
+    let successes = [
+        bash(&append, ""),
+        call("Wall time: 0 seconds\nProcess exited with code 0\nOutput:"),
+        item("completed", Some(0)),
+    ];
+
+    for (conversations, expected) in [(&failures[..], 0), (&successes[..], 1)] {
+        for conversation in conversations {
+            computer.hour.set(0);
+            let saved = computer.save("shell", "acme/shop", conversation);
+            assert_eq!(computer.why("a.py:1").len(), expected, "{:?}", conversation.1);
+            fs::remove_file(saved).unwrap();
+        }
     }
 }
 

@@ -1,8 +1,11 @@
 //! One change that a question can be about: a commit or the uncommitted work, with its lines at the place.
 //! Spec: §11 "Answers"
 
+use std::collections::BTreeSet;
+
 use messaging_worktree::repository::Repository;
 
+use crate::code_text::without_layout;
 use crate::commit::CommitSummary;
 use crate::contents::{CommitDiff, read_file, read_patch};
 use crate::diff::{FileDiff, LineKind, of_kind};
@@ -99,12 +102,15 @@ impl ChangedLines {
             let with_text = |kind| of_kind(run, kind).filter(|line| !line.text.trim().is_empty());
             // A formatter that joins lines removes nothing.
             let bytes = |kind| -> usize {
-                with_text(kind).map(|line| crate::code_text::without_layout(&line.text).len()).sum()
+                with_text(kind).map(|line| without_layout(&line.text).len()).sum()
             };
             if with_text(LineKind::Removed).count() > with_text(LineKind::Added).count()
                 && bytes(LineKind::Removed) > bytes(LineKind::Added)
             {
-                let removed = with_text(LineKind::Removed);
+                let added: BTreeSet<_> =
+                    with_text(LineKind::Added).map(|line| without_layout(&line.text)).collect();
+                let removed = with_text(LineKind::Removed)
+                    .filter(|line| !added.contains(&without_layout(&line.text)));
                 lines.extend(removed.map(|line| ChangedLine::at(line.number, &line.text)));
             }
         }

@@ -3,7 +3,7 @@
 //!
 //! A formatter changes spaces, line breaks, quotes, commas and semicolons. So a [`CodeText`] joins lines without those,
 //! and remembers where each line began. `f(a, 'b')` then equals the four lines `f(`, `a,`, `"b",` and `)`, but `a > b` still
-//! differs from `a >= b`, `[1, 0]` from `[10]`, and `','` from `';'`.
+//! differs from `a >= b`, `[1, 0]` from `[10]`, and `', '` from `','`.
 
 use std::ops::Range;
 
@@ -13,6 +13,9 @@ use memchr::memmem;
 pub(crate) const DISTINCTIVE_CHARS: usize = 12;
 /// Follows each word, so that two words do not become one.
 pub(crate) const WORD_END: char = ' ';
+/// Stands for a space in a string, which must differ from the end of a word.
+const STRING_SPACE: char = '␣';
+const QUOTES: [char; 3] = ['"', '\'', '`'];
 /// How many places of one line are compared. A table can repeat a line thousands of times.
 const MAX_PLACES: usize = 200;
 /// How many lines on each side can help to identify a line.
@@ -41,7 +44,7 @@ impl CodeText {
         let mut text = String::new();
         let mut starts = vec![0];
         for line in lines {
-            push_without_layout(&mut text, line);
+            push_without_layout(&mut text, line, None);
             starts.push(text.len());
         }
         Self { text, starts }
@@ -112,7 +115,15 @@ impl CodeText {
 /// Returns a line without its layout.
 pub(crate) fn without_layout(line: &str) -> String {
     let mut text = String::with_capacity(line.len());
-    push_without_layout(&mut text, line);
+    push_without_layout(&mut text, line, None);
+    text
+}
+
+/// Does the same for a part of a line that starts inside a string.
+pub(crate) fn without_layout_in_string(part: &str) -> String {
+    let mut text = String::with_capacity(part.len());
+    let quote = part.chars().find(|character| QUOTES.contains(character));
+    push_without_layout(&mut text, part, quote.or(Some('"')));
     text
 }
 
@@ -124,28 +135,36 @@ pub(crate) fn is_distinctive(text: &str) -> bool {
     count_alphanumeric(text) >= DISTINCTIVE_CHARS
 }
 
-fn push_without_layout(text: &mut String, line: &str) {
-    let mut open_quote = None;
-    let mut is_in_word = false;
-    for character in line.chars().chain([' ']) {
-        let was_in_word = std::mem::replace(
-            &mut is_in_word,
-            character.is_ascii_alphanumeric() || character == '_',
-        );
-        if was_in_word && !is_in_word {
+fn push_without_layout(text: &mut String, line: &str, mut open_quote: Option<char>) {
+    let is_word = |character: char| character.is_ascii_alphanumeric() || character == '_';
+    let mut previous = ' ';
+    for character in line.trim_end().chars() {
+        if is_word(previous) && !is_word(character) {
             text.push(WORD_END);
         }
 
+        let is_in_string = open_quote.is_some();
+        let is_escaped = is_in_string && previous == '\\';
+        let is_lifetime = !is_in_string && character == '\'' && matches!(previous, '&' | '<');
         match character {
-            '\'' | '"' => {
-                open_quote =
-                    open_quote.map_or(Some(character), |open| (open != character).then_some(open));
-                text.push('"');
+            _ if QUOTES.contains(&character) => {
+                if !is_escaped && !is_lifetime {
+                    open_quote = open_quote
+                        .map_or(Some(character), |open| (open != character).then_some(open));
+                }
+                text.push(if character == '`' { character } else { '"' });
             }
-            ',' | ';' if open_quote.is_none() => {}
-            _ if character.is_whitespace() || character == '\u{feff}' => {}
+            ' ' if is_in_string => text.push(STRING_SPACE),
+            _ if is_in_string => text.push(character),
+            ',' | ';' | '\u{feff}' => {}
+            _ if character.is_whitespace() => {}
             _ => text.push(character),
         }
+        // An escaped backslash escapes nothing itself.
+        previous = if is_escaped && character == '\\' { ' ' } else { character };
+    }
+    if is_word(previous) {
+        text.push(WORD_END);
     }
 }
 

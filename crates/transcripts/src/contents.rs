@@ -13,11 +13,10 @@ use crate::error::PlaceError;
 
 /// How much of a diff or a file is read.
 pub(crate) const MAX_TEXT_BYTES: u64 = 4 << 20;
-/// Makes a patch that no setting can change, and that has no change of white space alone.
-pub(crate) const PATCH_FLAGS: [&str; 9] = [
+/// Makes a patch that no setting can change.
+pub(crate) const PATCH_FLAGS: [&str; 8] = [
     "-U3",
     "-M",
-    "-w",
     "--no-color",
     "--no-ext-diff",
     "--no-textconv",

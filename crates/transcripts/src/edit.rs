@@ -6,7 +6,7 @@ mod shell;
 mod shell_words;
 
 pub(crate) use self::shell::{edits_of_command, runs_git_commit};
-use crate::code_text::{WORD_END, without_layout};
+use crate::code_text::{WORD_END, without_layout, without_layout_in_string};
 use crate::diff::DiffHunk;
 
 /// How long a line may become by a replacement.
@@ -61,7 +61,8 @@ impl FileEdit {
             [(old.lines().next(), new.lines().next()), (old.lines().last(), new.lines().last())];
         let mut replacements: Vec<_> = ends
             .into_iter()
-            .filter_map(|(old, new)| TextReplacement::new(old?, new.unwrap_or_default()))
+            .filter_map(|(old, new)| Some(TextReplacement::readings(old?, new.unwrap_or_default())))
+            .flatten()
             .collect();
         replacements.dedup();
         Self { replacements, ..Self::of_hunks(path, vec![DiffHunk::replacing(old, new)]) }
@@ -100,12 +101,18 @@ impl FileEdit {
 }
 
 impl TextReplacement {
-    /// Returns `None` if it changes only the layout.
-    pub(crate) fn new(old: &str, new: &str) -> Option<Self> {
-        // A part of a line can end in the middle of a word.
-        let to_part = |text| without_layout(text).trim_end_matches(WORD_END).to_owned();
-        let replacement = Self { old: to_part(old), new: to_part(new) };
-        (replacement.old != replacement.new).then_some(replacement)
+    /// Reads it both as code and as a part of a string, because the rest of its line is unknown. A reading in which it
+    /// changes only the layout is left out.
+    pub(crate) fn readings(old: &str, new: &str) -> Vec<Self> {
+        let read = |normalize: fn(&str) -> String| {
+            // A part of a line can end in the middle of a word.
+            let to_part = |text: &str| normalize(text).trim_end_matches(WORD_END).to_owned();
+            Self { old: to_part(old), new: to_part(new) }
+        };
+        let mut readings = vec![read(without_layout), read(without_layout_in_string)];
+        readings.dedup();
+        readings.retain(|reading| reading.old != reading.new);
+        readings
     }
 
     /// Returns what it makes of a line without layout, if it changes that.

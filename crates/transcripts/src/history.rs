@@ -4,6 +4,7 @@
 mod blame;
 mod origin;
 mod removals;
+mod spacing;
 
 use messaging_worktree::repository::Repository;
 

@@ -74,7 +74,7 @@ fn add_substitution(pattern: &str, new: &str, is_extended: bool, edit: &mut File
     let new = new.replace("\\n", "\n");
     let new_lines: Vec<_> = new.lines().map(|line| longest_fixed_text(line, "&", true)).collect();
     edit.replacements
-        .extend(TextReplacement::new(&old, new_lines.first().map_or("", String::as_str)));
+        .extend(TextReplacement::readings(&old, new_lines.first().map_or("", String::as_str)));
 
     // `s/old/first\nold/` inserts a line, and keeps the old one.
     if new.contains('\n') {

@@ -42,6 +42,8 @@ struct AskedLine {
     replaced: Vec<String>,
     /// The line as the file has it.
     source: String,
+    /// Whether the commit removed it with other white space, as when it left a loop in Python.
+    is_respaced: bool,
     /// Its longest words, which a record with that line must have.
     words: Vec<String>,
     /// When an earlier commit last had it.
@@ -82,11 +84,17 @@ impl AskedLines {
         texts.sort_by_cached_key(|(_, text)| Reverse(count_alphanumeric(text)));
 
         let file_diff = diff.file(&changed.path);
+        let removed = file_diff.iter().flat_map(|file| file.lines());
+        let removed: BTreeSet<_> = removed
+            .filter(|line| line.kind == LineKind::Removed)
+            .map(|line| without_layout(&line.text))
+            .collect();
         let to_line = |(number, text): (usize, &str)| AskedLine {
             number,
             text: without_layout(text),
             replaced: file_diff.map(|file| replaced_lines(file, number)).unwrap_or_default(),
-            source: text.trim().to_owned(),
+            source: text.trim_end().to_owned(),
+            is_respaced: removed.contains(&without_layout(text)),
             words: longest_words(text),
             last_use: OnceCell::new(),
         };
@@ -147,7 +155,8 @@ impl AskedLines {
                 line.replaced.iter().any(|old| part.explains(old, &line.text))
                     || drafts.iter().any(|old| part.apply_to(old).as_ref() == Some(&line.text))
             };
-            self.is_added_by(line, &hunks) || edit.replacements.iter().any(explains)
+            self.is_added_by(line, &hunks, line.is_respaced_by(edit))
+                || edit.replacements.iter().any(explains)
         };
         (0..self.lines.len()).filter(|index| is_written(&self.lines[*index])).collect()
     }
@@ -161,7 +170,7 @@ impl AskedLines {
         parent: &str,
     ) -> bool {
         let line = &self.lines[index];
-        let find = || last_use_time(repository, parent, &self.path, &line.source);
+        let find = || last_use_time(repository, parent, &self.path, line.source.trim_start());
         self.code.count(&line.text) == 1
             && line.last_use.get_or_init(find).is_some_and(|used| used >= at)
     }
@@ -192,7 +201,7 @@ impl AskedLines {
     }
 
     /// A line counts if it, with the neighbours that the edit has too, can be told from every other place in the file.
-    fn is_added_by(&self, line: &AskedLine, hunks: &[EditedCode<'_>]) -> bool {
+    fn is_added_by(&self, line: &AskedLine, hunks: &[EditedCode<'_>], is_respaced: bool) -> bool {
         let index = line.number - 1;
         let mut matches = Vec::new();
         let mut removed_count = 0;
@@ -205,7 +214,7 @@ impl AskedLines {
             removed_count += self.code.find_line(index, &hunk.removed).len();
         }
         // The edit has only moved or reformatted it.
-        if matches.len() <= removed_count {
+        if matches.len() <= removed_count && !is_respaced {
             return false;
         }
 
@@ -215,6 +224,17 @@ impl AskedLines {
             let in_edit: usize = hunks.iter().map(|hunk| hunk.new.count(shared)).sum();
             (is_distinctive(shared) || has_replaced()) && in_edit >= self.code.count(shared)
         })
+    }
+}
+
+impl AskedLine {
+    /// Whether an edit gave it the white space that the commit gave it.
+    fn is_respaced_by(&self, edit: &FileEdit) -> bool {
+        let count = |kind| {
+            let lines = edit.hunks.iter().flat_map(|hunk| of_kind(&hunk.lines, kind));
+            lines.filter(|line| line.text.trim_end() == self.source).count()
+        };
+        self.is_respaced && count(LineKind::Added) > count(LineKind::Removed)
     }
 }
 

@@ -3,16 +3,18 @@
 //!
 //! `git blame -M` would also follow a copy, and give Bob's new line to Ada, who has the same one elsewhere. So git only names
 //! the last commit of a line. If that commit removed the same line somewhere, the search goes on from there.
+//! `git blame -w` would also look past white space that has a meaning, so a reformatted line is followed in the same way.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 
 use messaging_worktree::repository::Repository;
 
-use super::HistoryLimit;
 use super::origin::RemovedLines;
+use super::{HistoryLimit, spacing};
 use crate::change::{ChangedLine, ChangedLines, CodeChange};
 use crate::commit::CommitSummary;
-use crate::contents::{CommitDiff, git_command_without_filters};
+use crate::contents::{CommitDiff, git_command_without_filters, read_file};
 use crate::diff::unquote_path;
 use crate::error::PlaceError;
 
@@ -93,7 +95,22 @@ impl BlameRunner<'_> {
             self.report(HistoryLimit::MissingObjects);
         }
 
-        for (old_path, moved) in RemovedLines::of(&diff).find_origins(path, lines) {
+        let repository = self.repository;
+        let read_spacing = |id: Option<&str>, path: &str| {
+            spacing::of_file(path, &read_file(repository, id, path).unwrap_or_default())
+        };
+        let new_file = LazyCell::new(|| read_spacing(commit.map(|commit| &*commit.id), path));
+        let mut old_files = BTreeMap::new();
+        let has_same_spacing = |old_path: &str, old_number: usize, number: usize| {
+            let old_file = old_files
+                .entry(old_path.to_owned())
+                .or_insert_with(|| read_spacing(Some(parent), old_path));
+            let old = old_number.checked_sub(1).and_then(|index| old_file.get(index));
+            old.is_some() && old == new_file.get(number - 1)
+        };
+
+        let origins = RemovedLines::of(&diff).find_origins(path, lines, has_same_spacing);
+        for (old_path, moved) in origins {
             let version = FileVersion { commit: Some(parent.to_owned()), path: old_path };
             let Ok(blamed) = self.blame(&version, &moved) else {
                 self.report(HistoryLimit::MissingObjects);
@@ -139,8 +156,7 @@ impl BlameRunner<'_> {
     fn run_git(&self, version: &FileVersion, lines: &[ChangedLine]) -> Result<String, PlaceError> {
         let numbers = || lines.iter().map(|line| line.number);
         let range = format!("-L{},{}", numbers().min().unwrap_or(1), numbers().max().unwrap_or(1));
-        let flags =
-            ["blame", "--porcelain", "--no-textconv", "-w", "--no-ignore-revs-file", &range];
+        let flags = ["blame", "--porcelain", "--no-textconv", "--no-ignore-revs-file", &range];
         let mut command = git_command_without_filters(self.repository, &flags)?;
         command.args(&self.ignore_lists).args(&version.commit).args(["--", &version.path]);
         Ok(self.repository.output_of(&mut command)?)

@@ -42,10 +42,12 @@ impl<'a> RemovedLines<'a> {
     }
 
     /// Returns the lines of `path` that were there before, by their old path and with their old numbers.
+    /// `has_same_spacing` gets an old path, a line's number there, and its number now.
     pub(super) fn find_origins(
         &self,
         path: &str,
         lines: &[ChangedLine],
+        mut has_same_spacing: impl FnMut(&str, usize, usize) -> bool,
     ) -> BTreeMap<String, Vec<ChangedLine>> {
         let mut origins = BTreeMap::<_, Vec<_>>::new();
         let Some(file) = self.diff.file(path) else { return origins };
@@ -61,6 +63,9 @@ impl<'a> RemovedLines<'a> {
             for (index, added_line) in of_kind(run, LineKind::Added).enumerate() {
                 let Some(lines) = by_number.get(&added_line.number) else { continue };
                 let mut add = |old_file: &FileDiff, number| {
+                    if !has_same_spacing(&old_file.old_path, number, added_line.number) {
+                        return;
+                    }
                     let moved = lines.iter().map(|line| ChangedLine { number, ..(*line).clone() });
                     origins.entry(old_file.old_path.clone()).or_default().extend(moved);
                 };
@@ -68,7 +73,6 @@ impl<'a> RemovedLines<'a> {
                 // A formatter mostly changes lines one for one, and that needs no search.
                 let text = added.line(index);
                 if let Some(old) = removed.get(index)
-                    && !text.is_empty()
                     && without_layout(&old.text) == text
                 {
                     add(file, old.old_number);

@@ -141,7 +141,7 @@ impl HistoryModel {
             }),
             HistoryStep::Reformat => self.in_own_commit(|model| {
                 for line in &mut model.lines {
-                    line.text = format!(" {}", line.text.replace('\'', "\""));
+                    line.text = line.text.replace('\'', "\"").replace(" =", "  =");
                 }
             }),
             HistoryStep::Distract(kind, at) => self.distract(*kind, at.index(count)),

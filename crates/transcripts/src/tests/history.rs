@@ -18,7 +18,7 @@ fn a_line_is_followed_only_through_a_commit_that_also_removed_it() {
     for (text, number, expected) in [
         (format!("{others}{LINE}"), 10, "Ada"),
         (format!("{LINE}{others}{LINE}"), 11, "Bob"),
-        (format!("    {LINE}{others}"), 1, "Ada"),
+        (format!("if strict:\n    {LINE}{others}"), 2, "Bob"),
         (LINE.replace('\'', "\"") + &others, 1, "Ada"),
         (format!("{wrapped}{others}"), 3, "Ada"),
         (LINE.replace("price must", "price, must") + &others, 1, "Bob"),
@@ -34,6 +34,64 @@ fn a_line_is_followed_only_through_a_commit_that_also_removed_it() {
 
         computer.commit("Bob");
         assert_eq!(computer.subjects(&place), [expected], "{text}");
+    }
+}
+
+#[test]
+fn white_space_counts_in_strings_and_wherever_it_has_a_meaning() {
+    let in_loop = "for row in rows:\n    check(row)\n    save_everything(rows, database)\n";
+    // Each case asks about the line that has `save`.
+    let meaningful = [
+        ("a.py", in_loop, "for row in rows:\n    check(row)\nsave_everything(rows, database)\n"),
+        ("a.py", in_loop, "save_everything(rows, database)\nfor row in rows:\n    check(row)\n"),
+        ("a.py", "save(\", \".join(row))\n", "save(\",\".join(row))\n"),
+        ("a.py", "save('a b')\n", "save('a  b')\n"),
+        ("a.py", "save('a\\' b')\n", "save('a\\'b')\n"),
+        ("a.py", "x = '''\nsave a, b\n'''\n", "x = '''\nsave a,b\n'''\n"),
+        ("a.c", "save('\"', \"a \");\n", "save('\"', \"a\");\n"),
+        ("a.c", "save(' ');\n", "save('\t');\n"),
+        ("a.js", "save(`${a} ${b}`)\n", "save(`${a}${b}`)\n"),
+        ("a.go", "x := `\nsave\n`\n", "x := `\n\tsave\n`\n"),
+        ("a.rs", "f::<'a>('\"', \"\nsave\n\");\n", "f::<'a>('\"', \"\n  save\n\");\n"),
+        ("a.rb", "x = <<~TEXT\n  a\n  save\nTEXT\n", "x = <<~TEXT\n  a\n    save\nTEXT\n"),
+        ("a.yml", "a:\n  b: 1\n  save: 2\n", "a:\n  b: 1\nsave: 2\n"),
+        ("a.yml", "save: a, b\n", "save: a,b\n"),
+        ("Makefile", "all:\n    save\n", "all:\n\tsave\n"),
+        ("a.sh", "save = 1\n", "save=1\n"),
+        ("a.unknown", "save\n", " save\n"),
+    ];
+    let with_tabs = in_loop.replace("    ", "\t");
+    let with_crlf = in_loop.replace('\n', "\r\n");
+    let layout = [
+        ("a.py", in_loop, &with_tabs[..]),
+        ("a.py", in_loop, &with_crlf[..]),
+        ("a.py", "x = [\n  save,\n]\n", "x = [\n        save,\n]\n"),
+        ("a.py", "x = '''\n''' # it's\nsave( 'a b' )\n", "x = '''\n''' # it's\nsave(\"a b\")\n"),
+        ("a.c", "/* \" */\nsave(a,b);\n", "/* \" */\nif (a) {\n    save(a, b);\n}\n"),
+        ("a.js", "x = /\"/\nsave(a)\n", "x = /\"/\n  save(a);\n"),
+        ("a.rs", "fn save(a:&'static str,b:u8);\n", "  fn save(a: &'static str, b: u8);\n"),
+        ("a.rb", "x = <<~TEXT\nTEXT\nsave\n", "x = <<~TEXT\nTEXT\n  save\n"),
+        ("a.yml", "save: 1 \r\n", "save: 1\n"),
+    ];
+
+    for (cases, expected) in [(&meaningful[..], "Bob"), (&layout[..], "Ada")] {
+        for (path, old, new) in cases {
+            let computer = ComputerFixture::new();
+            computer.commit_file(path, old, "Ada");
+            computer.write(path, new);
+            let place = format!(
+                "{path}:{}",
+                new.lines().position(|line| line.contains("save")).unwrap() + 1
+            );
+            assert_eq!(
+                computer.subjects(&place),
+                [expected.replace("Bob", "uncommitted")],
+                "{new}"
+            );
+
+            computer.commit("Bob");
+            assert_eq!(computer.subjects(&place), [expected], "{new}");
+        }
     }
 }
 

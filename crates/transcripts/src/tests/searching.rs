@@ -187,6 +187,30 @@ fn a_line_that_a_conversation_wrote_and_then_changed_in_part_is_found() {
 }
 
 #[test]
+fn a_change_of_white_space_leads_to_the_conversation_that_made_it() {
+    let before = ["for row in rows:".to_owned(), "    check(row)".to_owned()];
+    let text = |line: &str| format!("{}\n{line}\n", before.join("\n"));
+    for (old, new, command) in [
+        ("    save_everything(rows)", "save_everything(rows)", None),
+        ("print(', '.join(rows))", "print(','.join(rows))", None),
+        (
+            "print('no such row')",
+            "print('no  row here')",
+            Some("sed -i 's/no such row/no  row here/' src/price.py"),
+        ),
+    ] {
+        let computer = ComputerFixture::new();
+        computer.save("older", "acme/shop", &write("src/price.py", &text(old)));
+        computer.commit_file("src/price.py", &text(old), "Add");
+        let edit = LineEdit { before: &before, ..replacement(old, new) };
+        let records = command.map_or_else(|| TOOLS[0].record(&edit), |command| bash(command, ""));
+        computer.save("right", "acme/shop", &records);
+        computer.commit_file("src/price.py", &text(new), "Fix");
+        assert_eq!(computer.why("src/price.py:3"), ["right: Line"], "{new}");
+    }
+}
+
+#[test]
 fn a_line_that_a_formatter_wrapped_before_the_commit_is_found() {
     let computer = ComputerFixture::new();
     computer.save(

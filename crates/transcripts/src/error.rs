@@ -59,9 +59,17 @@ pub enum PlaceError {
         /// What it is instead, such as "empty".
         problem: &'static str,
     },
-    /// A link names no commit and no file.
-    #[error("the link names no commit, and no line of a commit")]
+    /// A link has none of the forms that name a commit, a comparison or a file.
+    #[error("the link has an unknown form: it names no commit, comparison or file")]
     UnknownLink,
+    /// A link names a file that its commit lacks.
+    #[error("the commit {commit} has no file {path}")]
+    NotInCommit {
+        /// The path in the link.
+        path: String,
+        /// The start of the commit's id.
+        commit: String,
+    },
     /// The repository lacks the commit or the file of a link or a range.
     #[error("this repository has no {0}")]
     NotFetched(String),
@@ -92,7 +100,7 @@ impl PlaceError {
                 "put the place first, as in `messaging why src/price.py:42 \"Why no cache?\"`. For a question without a line, use `messaging ask`.".to_owned()
             }
             Self::Deleted { commit, .. } => format!("run `messaging why {commit}`, which is the commit that deleted it."),
-            Self::OtherRepository => "run the command in a clone of that repository, or type FILE:LINE.".to_owned(),
+            Self::OtherRepository => "run the command in a clone that has that repository as a remote, or type FILE:LINE.".to_owned(),
             Self::Empty | Self::Unknown(_) => EXAMPLES.to_owned(),
             Self::Ambiguous { .. } => "type the whole path of one of them.".to_owned(),
             Self::NotALine { path, .. } => {
@@ -114,6 +122,7 @@ impl PlaceError {
                 "copy the link of a commit or the permalink of a line, or type FILE:LINE."
                     .to_owned()
             }
+            Self::NotInCommit { .. } => "copy the whole link again, or type FILE:LINE.".to_owned(),
             Self::NotFetched(_) => {
                 "run `git fetch` in its repository, and then this command there.".to_owned()
             }

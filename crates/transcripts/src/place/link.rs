@@ -1,20 +1,17 @@
 //! Reads the links of forges and editors, without contacting them.
 //! Spec: §11 "Answers"
 
+mod form;
+
 use messaging_worktree::repository::Repository;
 use percent_encoding::percent_decode_str;
 
-use super::{CodePlace, FilePlace, find_commits, has_file, lines, resolve_name};
+use self::form::{LinkTarget, is_id};
+use super::{CodePlace, FilePlace, has_file, lines};
 use crate::error::PlaceError;
-use crate::reference::CodeReference;
 
-/// The parts of a link after which a commit or a branch follows, and then perhaps a path.
-const MARKERS: [&str; 11] = [
-    "blob", "blame", "tree", "src", "raw", "annotate", "+", "commit", "commits", "changes",
-    "compare",
-];
-/// How many slashes the name of a branch may have, and how many markers a link.
-const MAX_PARTS: usize = 4;
+/// How many parts the name of a branch may have, with `refs/heads`.
+const MAX_NAME_PARTS: usize = 8;
 
 pub(super) enum ParsedLink {
     /// A path on this computer, perhaps with line numbers.
@@ -23,9 +20,28 @@ pub(super) enum ParsedLink {
 }
 
 pub(super) struct ForgeLink {
+    host: String,
     parts: Vec<String>,
     parameters: Vec<(String, String)>,
     fragment: String,
+}
+
+/// A remote of the clone.
+struct NamedRemote {
+    name: String,
+    /// The last two parts of its address.
+    owner: String,
+    repository: String,
+}
+
+/// Finds the commits that a link's names have at the forge, as of the last fetch.
+struct NameResolver<'a> {
+    repository: &'a Repository,
+    /// The parts of the link that name its repository.
+    location: &'a [String],
+    remotes: &'a [NamedRemote],
+    /// Whether those parts have the name of this clone, or of one of its remotes.
+    is_own: bool,
 }
 
 impl ParsedLink {
@@ -36,6 +52,7 @@ impl ParsedLink {
         let (rest, fragment) = rest.split_once('#').unwrap_or((rest, ""));
         let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
         let link = ForgeLink {
+            host: path.split('/').next().unwrap_or_default().to_ascii_lowercase(),
             parts: path.split('/').skip(1).filter(|part| !part.is_empty()).map(decode).collect(),
             parameters: query
                 .split('&')
@@ -44,7 +61,7 @@ impl ParsedLink {
                 .collect(),
             fragment: decode(fragment),
         };
-        if scheme.to_ascii_lowercase().starts_with("http") {
+        if ["http", "https", "ssh", "git"].contains(&scheme.to_ascii_lowercase().as_str()) {
             return Some(Self::Forge(link));
         }
 
@@ -61,116 +78,87 @@ impl ParsedLink {
 impl ForgeLink {
     /// Finds the place at the link's own commit.
     pub(super) fn find(&self, repository: &Repository) -> Result<CodePlace, PlaceError> {
-        if self.is_to_other_repository(repository) {
-            return Err(PlaceError::OtherRepository);
-        }
-        if let Some(place) = self.find_by_parameters(repository) {
-            return place;
-        }
-
-        let mut missing = None;
-        let markers =
-            self.parts.iter().enumerate().filter(|(_, part)| MARKERS.contains(&part.as_str()));
-        for (index, marker) in markers.take(MAX_PARTS) {
-            let mut rest = &self.parts[index + 1..];
-            // Gitea says which kind of name follows.
-            if let [kind, name @ ..] = rest
-                && ["commit", "branch", "tag"].contains(&kind.as_str())
-            {
-                rest = name;
-            }
-            let Some(name) = rest.first() else { continue };
-
-            if let Some(place) = self.find_after(repository, marker, rest) {
-                return place;
-            }
-            missing.get_or_insert(format!("commit or branch {name}"));
-        }
-        Err(missing.map_or(PlaceError::UnknownLink, PlaceError::NotFetched))
-    }
-
-    /// Every repository has a `main`, so a link without a commit's id must have this one's name, or that of a remote.
-    fn is_to_other_repository(&self, repository: &Repository) -> bool {
-        let remotes =
-            repository.run(&["config", "--get-regexp", r"^remote\..*\.url$"]).unwrap_or_default();
+        let remotes = NamedRemote::list(repository);
         let own_name = repository.name();
-        let urls = remotes
-            .lines()
-            .filter_map(|url| url.trim_end_matches('/').rsplit(['/', ':', ' ']).next());
-        let names: Vec<_> =
-            urls.chain([own_name.as_str()]).map(|name| name.trim_end_matches(".git")).collect();
-
-        let is_own = |part: &String| {
-            names.iter().any(|name| name.eq_ignore_ascii_case(part.trim_end_matches(".git")))
+        let is_own = |part: &str| {
+            let mut names = remotes.iter().map(|remote| &remote.repository).chain([&own_name]);
+            names.any(|name| is_same_name(name, part))
         };
-        let mut words = self.parts.iter().chain(self.parameters.iter().map(|(_, value)| value));
-        let has_id = words
-            .any(|word| CodeReference::commit_ids(word.trim_start_matches("GC")).next().is_some());
-        !has_id && !self.parts.iter().any(is_own)
-    }
+        let Some((location, target)) = self.read_form(is_own) else {
+            let is_elsewhere =
+                self.read_form(|_| true).is_some() && !self.parts.iter().any(|part| is_own(part));
+            return Err(if is_elsewhere {
+                PlaceError::OtherRepository
+            } else {
+                PlaceError::UnknownLink
+            });
+        };
 
-    /// Reads the parts after a marker. A branch may have slashes, so each split into a name and a path is tried.
-    fn find_after(
-        &self,
-        repository: &Repository,
-        marker: &str,
-        parts: &[String],
-    ) -> Option<Result<CodePlace, PlaceError>> {
-        if marker == "compare" || parts[0].contains("..") {
-            return find_commits(repository, &parts.join("/")).map(Ok);
-        }
-
-        (1..=parts.len().min(MAX_PARTS + 1)).find_map(|count| {
-            let (name, mut path) = parts.split_at(count);
-            let name = name.join("/");
-            let id = resolve_name(
-                repository,
-                name.trim_end_matches(".patch").trim_end_matches(".diff"),
-            )?;
-            // SourceHut puts `item` before the path.
-            if let [first, rest @ ..] = path
-                && first == "item"
-                && has_file(repository, &id, &rest.join("/"))
-            {
-                path = rest;
+        let is_own = location.last().is_some_and(|part| is_own(part));
+        let names = NameResolver { repository, location, remotes: &remotes, is_own };
+        match target {
+            LinkTarget::Commit(name) => names.resolve(&name).map(CodePlace::Commit),
+            LinkTarget::Comparison { base, tip } => {
+                Ok(CodePlace::Commits { base: names.resolve(&base)?, tip: names.resolve(&tip)? })
             }
-            Some(self.place_in(repository, id, &path.join("/")))
-        })
+            LinkTarget::File { name, path } => self.find_file(&names, &name, &path),
+            LinkTarget::NameAndPath(text) => self.find_name_and_path(&names, &text),
+        }
     }
 
-    /// Reads the links of Azure DevOps, Bitbucket Server and cgit, which name the commit in a parameter.
-    fn find_by_parameters(&self, repository: &Repository) -> Option<Result<CodePlace, PlaceError>> {
-        let version = self.parameter("version").and_then(|version| version.get(2..));
-        let name = version.or(self.parameter("at")).or(self.parameter("id"))?;
-        let Some(id) = resolve_name(repository, name.trim_start_matches("refs/heads/")) else {
-            return Some(Err(PlaceError::NotFetched(format!("commit or branch {name}"))));
+    fn find_name_and_path(
+        &self,
+        names: &NameResolver<'_>,
+        text: &str,
+    ) -> Result<CodePlace, PlaceError> {
+        let ends = text.match_indices('/').map(|(at, _)| at).chain([text.len()]);
+        let split = ends.take(MAX_NAME_PARTS).find_map(|end| {
+            let (name, path) = text.split_at(end);
+            Some((name, names.resolve(name).ok()?, path.trim_start_matches('/')))
+        });
+        let Some((name, id, path)) = split else {
+            // A link of cgit names no branch for a file of the default one.
+            return self.find_file(names, "", text).or_else(|_| {
+                let count = if text.starts_with("refs/") { 3 } else { 1 };
+                let name = text.split('/').take(count).collect::<Vec<_>>().join("/");
+                names.resolve(&name).and(Err(PlaceError::UnknownLink))
+            });
         };
 
-        let marker =
-            self.parts.iter().position(|part| ["browse", "tree", "blame"].contains(&part.as_str()));
-        let after_marker =
-            marker.map(|index| self.parts[index + 1..].join("/")).unwrap_or_default();
-        let path = self.parameter("path").unwrap_or(&after_marker);
-        Some(self.place_in(repository, id, path.trim_start_matches('/')))
+        match path.strip_prefix("item/") {
+            // SourceHut puts `item` before the path.
+            Some(item) if !has_file(names.repository, &id, path) => {
+                self.find_file(names, name, item)
+            }
+            // A branch's page lists files or commits, except in Gitiles.
+            _ if path.is_empty() => {
+                let is_gitiles = self.parts.iter().any(|part| part == "+" || part == "+show");
+                let is_commit = is_gitiles || is_id(name);
+                is_commit.then_some(CodePlace::Commit(id)).ok_or(PlaceError::UnknownLink)
+            }
+            _ => self.find_file(names, name, path),
+        }
     }
 
-    fn place_in(
+    fn find_file(
         &self,
-        repository: &Repository,
-        id: String,
+        names: &NameResolver<'_>,
+        name: &str,
         path: &str,
     ) -> Result<CodePlace, PlaceError> {
-        if path.is_empty() {
-            return Ok(CodePlace::Commit(id));
+        let id = names.resolve(name)?;
+        let path = path.to_owned();
+        match names.repository.run(&["cat-file", "-t", &format!("{id}:{path}")]).as_deref() {
+            Ok("blob") => {
+                Ok(CodePlace::File(FilePlace { commit: Some(id), path, lines: self.lines() }))
+            }
+            Ok(_) => Err(PlaceError::NotText { path, problem: "a folder" }),
+            // No fetch changes a commit.
+            Err(_) if is_id(name) => {
+                Err(PlaceError::NotInCommit { path, commit: format!("{id:.7}") })
+            }
+            Err(_) => Err(PlaceError::NotFetched(format!("file {path} in the commit {id:.7}"))),
         }
-        if !has_file(repository, &id, path) {
-            return Err(PlaceError::NotFetched(format!("file {path} in the commit {id:.7}")));
-        }
-        Ok(CodePlace::File(FilePlace {
-            commit: Some(id),
-            path: path.to_owned(),
-            lines: self.lines(),
-        }))
     }
 
     fn lines(&self) -> Option<(usize, usize)> {
@@ -186,6 +174,95 @@ impl ForgeLink {
     fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
+}
+
+impl NamedRemote {
+    fn list(repository: &Repository) -> Vec<Self> {
+        let settings = repository.run(&["config", "--get-regexp", r"^remote\..*\.url$"]);
+        let parse = |line: &str| {
+            let (name, url) = line.strip_prefix("remote.")?.split_once(".url ")?;
+            let parts = url.rsplit(['/', ':']).filter(|part| !["", "_git"].contains(part));
+            let mut parts = parts.map(str::to_owned);
+            let repository = parts.next()?;
+            Some(Self {
+                name: name.to_owned(),
+                owner: parts.next().unwrap_or_default(),
+                repository,
+            })
+        };
+        settings.unwrap_or_default().lines().filter_map(parse).collect()
+    }
+}
+
+impl NameResolver<'_> {
+    /// Reads a name such as `3f2a9c1`, `main~2`, `tags/v1`, or `bob:main` for a branch of Bob's fork.
+    fn resolve(&self, full_name: &str) -> Result<String, PlaceError> {
+        let (fork, revision) = full_name.rsplit_once(':').unwrap_or(("", full_name));
+        let (name, steps) = revision.split_at(revision.find(['^', '~']).unwrap_or(revision.len()));
+        // Git would look up a date such as `main@{1day}` in this clone's own reflog.
+        if revision.contains("@{") {
+            return Err(PlaceError::UnknownLink);
+        }
+
+        let references = if is_id(name) {
+            vec![name.to_owned()]
+        } else {
+            self.references(fork.split([':', '/']).next().unwrap_or_default(), name)?
+        };
+        let resolve = |reference: &String| self.repository.resolve(reference).ok();
+        let found = references.iter().find_map(resolve).and_then(|id| resolve(&(id + steps)));
+        found.ok_or_else(|| {
+            let name = if revision.is_empty() { "HEAD" } else { revision };
+            PlaceError::NotFetched(format!("commit or branch {name}"))
+        })
+    }
+
+    /// Lists where the clone may have a branch or a tag. A remote's branch comes before the person's own, which may
+    /// be behind it or have unpushed commits.
+    fn references(&self, fork_owner: &str, name: &str) -> Result<Vec<String>, PlaceError> {
+        // Every repository has a `main`.
+        if !self.is_own {
+            return Err(PlaceError::OtherRepository);
+        }
+        let is_in_link = |name: &str| self.location.iter().any(|part| is_same_name(part, name));
+        let is_fork = !fork_owner.is_empty() && !is_in_link(fork_owner);
+        let is_meant = |remote: &&NamedRemote| {
+            if is_fork {
+                is_same_name(&remote.owner, fork_owner)
+            } else {
+                is_in_link(&remote.repository)
+            }
+        };
+        let mut remotes: Vec<_> = self.remotes.iter().filter(is_meant).collect();
+        if is_fork && remotes.is_empty() {
+            return Err(PlaceError::OtherRepository);
+        }
+        // Another fork can have a branch of the same name.
+        if !is_fork && remotes.iter().any(|remote| is_in_link(&remote.owner)) {
+            remotes.retain(|remote| is_in_link(&remote.owner));
+        }
+        remotes.sort_by_key(|remote| remote.name != "origin");
+
+        if name.starts_with("refs/") && !name.starts_with("refs/heads/") {
+            return Ok(vec![name.to_owned()]);
+        }
+        let branches = match name.strip_prefix("refs/heads/").unwrap_or(name) {
+            "" | "HEAD" => vec!["HEAD", "main", "master"],
+            branch => vec![branch],
+        };
+        let fetched = remotes.iter().map(|remote| format!("refs/remotes/{}", remote.name));
+        let folders = fetched.chain((!is_fork).then(|| "refs/heads".to_owned()));
+        let mut references = Vec::new();
+        for folder in folders {
+            references.extend(branches.iter().map(|branch| format!("{folder}/{branch}")));
+        }
+        references.push(format!("refs/tags/{}", name.strip_prefix("tags/").unwrap_or(name)));
+        Ok(references)
+    }
+}
+
+fn is_same_name(one: &str, other: &str) -> bool {
+    one.trim_end_matches(".git").eq_ignore_ascii_case(other.trim_end_matches(".git"))
 }
 
 fn decode(text: &str) -> String {

@@ -1,7 +1,7 @@
 //! The notations in which people have a place at hand, and the errors for those that name none.
 
 use super::computer::ComputerFixture;
-use crate::{CodePlace, FilePlace};
+use crate::{CodePlace, FilePlace, PlaceError};
 
 /// Returns a repository with `src/my price.py`, two files called `util.py`, and the branch `feature/tax`.
 fn shop() -> (ComputerFixture, String) {
@@ -90,44 +90,119 @@ fn each_name_of_a_file_works_with_each_notation_of_its_lines() {
     }
 }
 
-#[test]
-fn a_forges_link_is_read_at_its_own_commit() {
-    let (computer, id) = shop();
-    computer.git("rm src/my_price.py");
-    computer.commit("Remove");
-    let find = |link: &str, name: &str| {
-        let link = format!("https://forge.example/src/shop/{link}")
-            .replace("NAME", name)
-            .replace("PATH", "src/my%20price.py");
-        CodePlace::find(&link, &computer.shop).unwrap_or_else(|error| panic!("{link}: {error}")).1
-    };
+/// Returns a clone of `acme/shop`, and the three commits that the forge has as `feature/tax` and the tag `v1`, as
+/// `main`, and as `main` of Bob's fork. The person's own branches, and the tag `main`, are elsewhere.
+fn clone_of_shop() -> (ComputerFixture, [String; 3]) {
+    let (computer, old) = shop();
+    let [new, fork, _] = ["New", "Fork", "Unpushed"].map(|subject| {
+        computer.commit_file("src/main/a.py", subject, subject);
+        computer.git("rev-parse HEAD")
+    });
+    for line in [
+        "remote add origin git@forge.example:acme/shop.git",
+        "remote add bob https://forge.example/bob/shop",
+        &format!("update-ref refs/remotes/origin/feature/tax {old}"),
+        &format!("update-ref refs/remotes/origin/main {new}"),
+        &format!("update-ref refs/remotes/bob/main {fork}"),
+        &format!("tag v1 {old}"),
+        &format!("tag main {old}"),
+        "branch -f feature/tax HEAD",
+    ] {
+        computer.git(line);
+    }
+    (computer, [old, new, fork])
+}
 
-    for name in [&id, &id[..8], "feature/tax"] {
-        for link in [
-            "blob/NAME/PATH#L4-L8",
-            "blob/NAME/PATH?plain=1#L4C1-L8C3",
-            "-/blame/NAME/PATH?ref_type=heads#L4-8",
-            "src/commit/NAME/PATH#L4-L8",
-            "src/NAME/PATH#lines-4:8",
-            "tree/NAME/item/PATH#L4-8",
-            "browse/PATH?at=NAME#4-8",
-            "_git/shop?path=/PATH&version=GBNAME&line=4&lineEnd=9&lineEndColumn=1",
-        ] {
-            let place = find(link, name);
-            assert_eq!(place, price_lines(Some(&id), Some((4, 8))), "{link}");
-            assert_eq!(CodePlace::find(&place.to_string(), &computer.shop).unwrap().1, place);
+fn find_link(
+    computer: &ComputerFixture,
+    link: &str,
+    ids: &[String; 3],
+) -> Result<CodePlace, PlaceError> {
+    let link = link.replace("OLD", &ids[0]).replace("SHORT", &ids[0][..8]).replace("NEW", &ids[1]);
+    let link =
+        link.replace("PATH", "src/my%20price.py").replace("SERVER", "projects/ACME/repos/shop");
+    let link = link.replace("AZURE", "org/acme/_git/shop").replace("REPO", "acme/shop");
+    let host = if link.starts_with("raw.") { "" } else { "forge.example/" };
+    CodePlace::find(&format!("https://{host}{link}"), &computer.shop).map(|(_, place)| place)
+}
+
+#[test]
+fn each_form_of_a_forges_link_is_read_at_its_own_commit() {
+    let (computer, ids) = clone_of_shop();
+    let [old, new, fork] = ids.clone();
+    let range = |base: &str, tip: &str| CodePlace::Commits { base: base.into(), tip: tip.into() };
+    let old_lines = "REPO/blob/OLD/PATH#L4-L8 REPO/blob/SHORT/PATH?plain=1#L4C1-L8C3 REPO/blame/v1/PATH#L4-L8
+        REPO/blob/feature/tax/PATH#L4-L8 REPO/blob/refs/heads/feature/tax/PATH#L4-L8 src/tree/blob/OLD/PATH#L4-L8
+        acme/src/shop/-/blob/feature/tax/PATH?ref_type=heads#L4-8 REPO/-/blame/main/PATH?ref_type=tags#L4-8
+        REPO/src/commit/OLD/PATH#L4-L8 REPO/src/branch/feature/tax/PATH#L4-L8 REPO/blame/tag/main/PATH#L4-L8
+        REPO/src/OLD/PATH?at=main#lines-4:8 REPO/annotate/OLD/PATH?at=main#lines-4:8
+        SERVER/browse/PATH?at=refs%2Fheads%2Ffeature%2Ftax#4-8 SERVER/browse/PATH?at=refs/tags/v1#4-8
+        SERVER/browse/PATH?until=OLD&at=main#4-8 ~acme/shop/tree/feature/tax/item/PATH#L4-8
+        AZURE?path=/PATH&version=GBfeature/tax&line=4&lineEnd=9&lineEndColumn=1
+        AZURE?path=/PATH&version=GTmain&line=4&lineEnd=8 AZURE/commit/OLD?path=/PATH&line=4&lineEnd=8";
+    let old_line = "pub/shop.git/tree/PATH?h=main&id=OLD#n4 shop/blame/PATH?h=feature/tax#n4
+        shop/+/OLD/PATH#4 shop/+/refs/heads/feature/tax/PATH#4 shop/+blame/refs/tags/v1/PATH#4";
+    let old_file = "raw.githubusercontent.com/REPO/OLD/PATH raw.githubusercontent.com/REPO/refs/tags/v1/PATH
+        REPO/raw/OLD/PATH REPO/commits/v1/PATH REPO/-/raw/v1/PATH REPO/media/commit/OLD/PATH SERVER/raw/PATH?at=OLD
+        REPO/history-node/OLD/PATH ~acme/shop/log/v1/item/PATH shop/plain/PATH?id=OLD shop/+log/v1/PATH";
+    let new_file = "REPO/blob/main/PATH REPO/blob/HEAD/PATH SERVER/browse/PATH AZURE?path=/PATH shop/tree/PATH shop/plain/PATH";
+    let old_commit = "REPO/commit/OLD REPO/commit/SHORT.patch REPO/commit/OLD#diff-1R4 REPO/tree/OLD other/name/commit/OLD
+        REPO/pull/7/commits/OLD REPO/pull/7/changes/OLD REPO/pull/7/files/OLD REPO/pulls/7/commits/OLD REPO/-/commit/OLD.diff
+        REPO/-/merge_requests/7/diffs?commit_id=OLD REPO/commits/OLD?at=main SERVER/commits/OLD#PATH
+        SERVER/pull-requests/7/commits/OLD AZURE/commit/OLD?refName=refs/heads/main AZURE?version=GCOLD
+        shop.git/commit/?h=main&id=OLD shop/commit/PATH?id=OLD shop/commit/?h=v1 shop/patch/?id=OLD
+        shop/+/OLD shop/+/OLD%5E%21/ shop/+/OLD^!/PATH shop/+/refs/tags/v1 shop/+diff/OLD";
+    let comparison =
+        "REPO/compare/OLD...NEW REPO/compare/SHORT..main.diff REPO/compare/feature/tax...acme:main
+        REPO/compare/tags/main...main REPO/compare/bob:NEW%5E...bob:NEW REPO/compare/main~1...main
+        REPO/pull/7/files/OLD..NEW REPO/-/compare/v1...main REPO/-/compare?from=v1&to=main
+        REPO/branches/compare/main%0Dfeature/tax REPO/branches/compare/NEW..OLD
+        SERVER/compare/commits?sourceBranch=refs/heads/main&targetBranch=refs/tags/v1
+        AZURE/branchCompare?baseVersion=GTv1&targetVersion=GBmain shop/diff/?id=NEW&id2=OLD
+        shop/+log/v1..main shop/+/OLD..NEW/PATH";
+    let to_fork = "REPO/compare/main...bob:main REPO/compare/main...bob:shop:main REPO/compare/main...bob/shop:main
+        REPO/compare/bob:main bob/shop/compare/acme:main...main";
+
+    for (links, expected) in [
+        (old_lines, price_lines(Some(&old), Some((4, 8)))),
+        (old_line, price_lines(Some(&old), Some((4, 4)))),
+        (old_file, price_lines(Some(&old), None)),
+        (new_file, price_lines(Some(&new), None)),
+        (old_commit, CodePlace::Commit(old.clone())),
+        (comparison, range(&old, &new)),
+        (to_fork, range(&new, &fork)),
+    ] {
+        for link in links.split_whitespace() {
+            let place = find_link(&computer, link, &ids).map_err(|error| error.to_string());
+            assert_eq!(place, Ok(expected.clone()), "{link}");
         }
-        for link in [
-            "commit/NAME",
-            "-/commit/NAME#diff-1",
-            "pull/7/commits/NAME",
-            "commit/?id=NAME",
-            "+/NAME",
-        ] {
-            assert_eq!(find(link, name), CodePlace::Commit(id.clone()), "{link}");
+        assert_eq!(CodePlace::find(&expected.to_string(), &computer.shop).unwrap().1, expected);
+    }
+}
+
+#[test]
+fn a_link_gets_the_advice_to_fetch_only_if_that_can_help() {
+    let (computer, ids) = clone_of_shop();
+    let unknown = "REPO REPO/pull/7 REPO/pull/7/files REPO/issues/1234567 REPO/tree/main REPO/commits/main REPO/compare
+        REPO/wiki/src/main REPO/releases/tag/v1 REPO/compare/main@%7B1day%7D...main REPO/-/merge_requests/7/diffs
+        REPO/-/issues/7 REPO/commits/branch/main SERVER/pull-requests/7/diff SERVER/browse?at=main
+        AZURE/pullrequest/7?path=/PATH AZURE?path=/PATH&version=XXmain c/shop/+/1234567 shop/log/?h=main shop/+refs";
+    let elsewhere = "acme/cart/blob/main/PATH acme/cart/-/blob/main/shop/src/main/a.py REPO/compare/main...eve:main";
+    let missing = "REPO/blob/later/src/main/a.py REPO/blob/main/later.py REPO/commit/abcdef12
+        REPO/compare/main...later REPO/compare/main...bob:feature/tax";
+
+    for (links, cause) in [
+        (unknown, "unknown form"),
+        (elsewhere, "another repository"),
+        ("REPO/tree/main/src AZURE?path=/src", "src is a folder"),
+        ("REPO/blob/OLD/src/main/a.py", "has no file src/main/a.py"),
+        (missing, "this repository has no"),
+    ] {
+        for link in links.split_whitespace() {
+            let error = find_link(&computer, link, &ids).expect_err(link);
+            assert!(error.to_string().contains(cause), "{link}: {error}");
+            assert_eq!(error.remedy().contains("git fetch"), links == missing, "{link}");
         }
-        let tip = computer.git("rev-parse HEAD");
-        assert_eq!(find("compare/NAME...main", name), CodePlace::Commits { base: id.clone(), tip });
     }
 }
 

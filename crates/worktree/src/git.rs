@@ -25,7 +25,7 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{ChildStdout, Command, Output, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -260,6 +260,24 @@ impl<'a> GitRunner<'a> {
         };
         log::log_command_exit(&git, start, output.as_ref().map(|output| &output.status));
         output
+    }
+
+    /// Lets `read` take a command's output as it comes. Errors: those of `read`, or git's exit status.
+    pub(crate) fn stream<T>(
+        &self,
+        args: impl IntoIterator<Item: AsRef<OsStr>>,
+        read: impl FnOnce(ChildStdout) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let mut git = self.command(args)?;
+        let start = Instant::now();
+        let mut child = git.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+        let result = child.stdout.take().ok_or_else(stopped_error).and_then(read);
+        let status = child.wait();
+        log::log_command_exit(&git, start, status.as_ref());
+        match (result?, status?) {
+            (value, status) if status.success() => Ok(value),
+            (_, status) => Err(io::Error::other(format!("git failed with {status}"))),
+        }
     }
 
     /// Runs a command with `input`, and returns its output. Errors: git's message.

@@ -5,8 +5,8 @@
 
 pub(crate) mod description;
 pub(crate) mod destination;
-mod exact_copies;
 pub(crate) mod leaks;
+mod lfs_copies;
 mod passwords;
 mod private_lines;
 mod private_settings;
@@ -38,7 +38,6 @@ use crate::{
     abbreviate_list,
 };
 use destination::{PushDestination, PushRemotes, with_prompt_policy};
-use leaks::SearchGaps;
 use pushed::{PushRecord, PushedWork};
 
 /// Where and how to push.
@@ -233,7 +232,7 @@ impl CommittedPush {
         &self.plan.work.commit
     }
 
-    /// Returns every warning, including what the search has skipped. Pushing adds none.
+    /// Returns every warning. Pushing adds none.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
         &self.plan.commits.warnings
@@ -289,10 +288,7 @@ impl PushPlan {
         }
         let mut findings = Vec::new();
         if self.work.commit != self.commits.ours || !request.is_empty() {
-            let mut gaps = SearchGaps::default();
-            findings =
-                self.commits.find_leaks(&self.work.commit, &self.remotes, request, &mut gaps)?;
-            self.commits.warnings.extend(gaps.warnings());
+            findings = self.commits.find_leaks(&self.work.commit, &self.remotes, request)?;
         }
         Ok(CommittedPush { findings, plan: self })
     }

@@ -27,9 +27,9 @@ use crate::{access, body, complete, prompt, screen};
 /// Push a worker's work to a new branch, and open a pull request
 ///
 /// The commits are built on the remote's branch, so your checkout does not change and your unpushed commits stay private.
-/// Your hooks and your check run once you confirm. If the final commits have a credential or your private text, you are
-/// asked again. `gh` or `glab` opens the request; without them, the remote's link is printed. Run it again to add the
-/// worker's later commits.
+/// Your hooks and your check run once you confirm. If the final commits have a credential or your private text, or the
+/// search for those cannot finish, you must confirm in a terminal, even with --yes. `gh` or `glab` opens the request;
+/// without them, the remote's link is printed. Run it again to add the worker's later commits.
 ///
 /// Examples:
 ///   messaging pr tax

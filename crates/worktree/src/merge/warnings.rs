@@ -27,13 +27,14 @@ pub(crate) fn credential_warnings(
     changes: &[GitFileChange],
 ) -> io::Result<Vec<String>> {
     let mut scan = CredentialScan::default();
-    added_lines::for_each(git, changes, |change, lines| {
-        scan.add(&change.name(), lines.as_deref())
+    added_lines::try_for_each(git, changes, |change, lines| {
+        scan.add(&change.name(), lines.as_deref());
+        Ok(())
     })?;
 
     let mut suspect_lines: HashSet<_> = scan.suspect_lines().collect();
     if !suspect_lines.is_empty() {
-        added_lines::read_files_of(git, &[start.to_owned()], |_, text| {
+        added_lines::read_files_of(git, &[start.to_owned()], |text| {
             for line in added_lines::lines(text) {
                 suspect_lines.remove(&added_lines::normalized(line));
             }

@@ -3,25 +3,26 @@
 //!
 //! It guards against accidents. A worker that encodes a secret on purpose gets past it.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
-use std::ops::RangeInclusive;
 
 use messaging_core::secrets;
 
 use crate::MergePlan;
-use crate::git::blobs;
 use crate::git::changes::{self, GitFileChange};
 use crate::merge::added_lines::{self, normalized};
 use crate::merge::history;
 use crate::merge::warnings::{self, CredentialScan};
 use crate::push::destination::PushRemotes;
-use crate::push::private_lines::{LEAST_COPIED_BYTES, MatchRule, PrivateLines};
+use crate::push::private_lines::{MatchRule, PrivateLines};
 
 /// The places of published text that is in no file.
 const MESSAGE: &str = "a commit's message or author";
 const NAME: &str = "a file's name";
 const REQUEST: &str = "the request's text";
+/// The size of the table of [`fragment_hashes`], as a power of two.
+const FRAGMENT_BITS: u32 = 25;
 
 /// Something that the person may not want to publish.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,21 +36,24 @@ pub struct PushFinding {
 /// The person's files and commits that the search has left out.
 #[derive(Default)]
 pub(crate) struct SearchGaps {
-    pub(crate) large_files: BTreeSet<String>,
     pub(crate) excess_files: BTreeSet<String>,
-    pub(crate) files_with_excess_passwords: BTreeSet<String>,
     pub(crate) unreadable_files: BTreeSet<String>,
     pub(crate) has_excess_commits: bool,
 }
 
 impl SearchGaps {
-    /// Returns a terminal-safe sentence for each reason.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+    /// Records a file or a folder that cannot be read, unless it is gone.
+    pub(crate) fn add_unreadable(&mut self, name: String, error: &io::Error) {
+        if error.kind() != io::ErrorKind::NotFound {
+            self.unreadable_files.insert(name);
+        }
+    }
+
+    /// Returns a finding for each reason, because the push may have a copy of what was left out.
+    fn findings(&self) -> impl Iterator<Item = PushFinding> {
         const START: &str = "The search for your private text";
         let files = [
-            ("skipped the lines of files that are too large:", &self.large_files),
-            ("reached its limit of files, and skipped", &self.excess_files),
-            ("reached its limit of passwords in", &self.files_with_excess_passwords),
+            ("reached its limit of files in", &self.excess_files),
             ("could not read", &self.unreadable_files),
         ];
         let commits = self.has_excess_commits.then(|| {
@@ -61,6 +65,7 @@ impl SearchGaps {
                 warnings::sentence_with_names(&format!("{START} {reason}"), names)
             })
             .chain(commits)
+            .map(|sentence| PushFinding { what: "private text that was not searched", sentence })
     }
 }
 
@@ -69,11 +74,12 @@ impl SearchGaps {
 pub(crate) struct PublishedText {
     /// Each file, or other place, with text.
     places: Vec<String>,
-    /// Each [normalized] line and the id of each blob, with its positions in `places`.
+    /// Each [normalized] line, with its positions in `places`.
     lines: HashMap<String, Vec<usize>>,
     /// Each object that a change leaves, with the names of those files.
     results: HashMap<String, HashSet<String>>,
-    blob_sizes: BTreeSet<u64>,
+    /// Which [`fragment_hashes`] the lines have. It spares a pass over all lines for nearly every password.
+    fragments: OnceCell<Vec<bool>>,
     credentials: CredentialScan,
 }
 
@@ -93,17 +99,28 @@ impl PublishedText {
         self.add(place, Some(&added_lines::lines(text.as_bytes()).collect::<Vec<_>>()));
     }
 
+    pub(crate) fn has_line(&self, line: &str) -> bool {
+        self.lines.contains_key(line)
+    }
+
     pub(crate) fn places_of(&self, line: &str) -> Option<BTreeSet<String>> {
         Some(self.lines.get(line)?.iter().filter_map(|at| self.places.get(*at)).cloned().collect())
     }
 
     pub(crate) fn places_containing(&self, text: &str) -> BTreeSet<String> {
+        let fragments = self.fragments.get_or_init(|| {
+            let mut table = vec![false; 1 << FRAGMENT_BITS];
+            for hash in self.lines.keys().flat_map(|line| fragment_hashes(line)) {
+                table[hash] = true;
+            }
+            table
+        });
+        if !fragment_hashes(text).all(|hash| fragments[hash]) {
+            return BTreeSet::new();
+        }
+
         let lines = self.lines.keys().filter(|line| line.contains(text));
         lines.filter_map(|line| self.places_of(line)).flatten().collect()
-    }
-
-    pub(crate) fn has_blob_of_size(&self, sizes: RangeInclusive<u64>) -> bool {
-        self.blob_sizes.range(sizes).next().is_some()
     }
 
     pub(crate) fn has_object(&self, id: &str) -> bool {
@@ -116,6 +133,13 @@ impl PublishedText {
     }
 }
 
+/// Hashes each run of six bytes in a text.
+fn fragment_hashes(text: &str) -> impl Iterator<Item = usize> {
+    let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x9e37_79b1);
+    let hashes = text.as_bytes().windows(6).map(move |bytes| bytes.iter().fold(0, mix));
+    hashes.map(|hash| (hash >> (u32::BITS - FRAGMENT_BITS)) as usize)
+}
+
 impl MergePlan {
     /// Searches the history of `commit` that the remotes lack, and the text of its request.
     pub(crate) fn find_leaks(
@@ -123,7 +147,6 @@ impl MergePlan {
         commit: &str,
         remotes: &PushRemotes,
         request: &str,
-        gaps: &mut SearchGaps,
     ) -> io::Result<Vec<PushFinding>> {
         let git = self.target.git();
         let commits = history::read_between(&git, [commit], remotes.public_tips(), None)?;
@@ -141,18 +164,12 @@ impl MergePlan {
             }
             published.results.entry(change.new.id.clone()).or_default().insert(change.name());
         }
-        added_lines::for_each(&git, &changes, |change, lines| {
-            published.add(&change.name(), lines.as_deref())
+        added_lines::try_for_each(&git, &changes, |change, lines| {
+            published.add(&change.name(), lines.as_deref());
+            Ok(())
         })?;
 
-        let files = warnings::written_files(&changes);
-        for ((change, id), size) in files.iter().zip(blobs::sizes(&git, &files)?) {
-            if size >= LEAST_COPIED_BYTES {
-                published.add_text(&change.name(), id);
-                published.blob_sizes.insert(size as u64);
-            }
-        }
-
+        let gaps = &mut SearchGaps::default();
         let (mut unpushed, same_files) = self.find_unpushed_text(&published, remotes, gaps)?;
         unpushed.extend(self.find_uncommitted_text(&published, gaps)?);
         let mut copied_text = self.find_copied_text(&published, gaps)?;
@@ -209,7 +226,7 @@ impl MergePlan {
                 warnings::sentence_with_names(start, &places_of.into_iter().map(redact).collect())?;
             Some(PushFinding { what, sentence })
         };
-        Ok(findings.into_iter().filter_map(format_finding).collect())
+        Ok(findings.into_iter().filter_map(format_finding).chain(gaps.findings()).collect())
     }
 
     /// Drops the private text that the files of the `public` commits have. Returns the lines with a
@@ -230,8 +247,7 @@ impl MergePlan {
         let mut passwords: HashSet<_> = texts(true).collect();
 
         if !lines.is_empty() || !passwords.is_empty() {
-            added_lines::read_files_of(&self.target.git(), public, |id, text| {
-                lines.remove(id);
+            added_lines::read_files_of(&self.target.git(), public, |text| {
                 for line in added_lines::lines(text) {
                     lines.remove(&normalized(line));
                 }

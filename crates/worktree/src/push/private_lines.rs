@@ -1,17 +1,23 @@
 //! Decides when published lines are a copy of private ones. Independent work shares single lines too.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
+use std::io::{self, Read};
 
+use crate::git::GitRunner;
+use crate::git::changes::GitFileChange;
 use crate::merge::added_lines::{self, normalized};
-use crate::push::leaks::{PublishedText, SearchGaps};
+use crate::push::leaks::PublishedText;
 use crate::push::passwords;
-use crate::push::private_settings::PrivateSettings;
+use crate::push::private_settings::{PrivateSettings, is_env_file};
 
-/// The least text that counts as a copy under [`MatchRule::MostLines`].
-pub(crate) const LEAST_COPIED_BYTES: usize = 12;
-/// How many passwords of a file are searched for. Each takes one pass over the published text.
-const MOST_PASSWORDS: usize = 200;
+/// The least text that counts as a copy of most lines.
+const LEAST_COPIED_BYTES: usize = 12;
+/// How many lines, or how much text, count as a copy from a file of any size.
+const MANY_LINES: usize = 8;
+const MANY_BYTES: usize = 160;
+/// How much unpublished text of a file is kept in memory, to tell whether most of the file is copied.
+const KEPT_BYTES: usize = 1 << 16;
 
 /// What must be published for private lines to count as copied.
 #[derive(PartialEq, Eq)]
@@ -19,10 +25,12 @@ pub(crate) enum MatchRule {
     /// One of them, as a part of any line.
     AnyPart,
     AnyLine,
-    /// One of them in this file, or else most of them.
+    /// One of them in this file, or else as for `MostLines`.
     AnyLineIn(String),
-    /// More than half of their text.
+    /// More than half of their text, or else as for `ManyLines`.
     MostLines,
+    /// More lines or text than independent work shares.
+    ManyLines,
 }
 
 /// Private lines, of which a push would publish at least one.
@@ -38,57 +46,90 @@ impl PrivateLines {
         rule: MatchRule,
         published: &PublishedText,
     ) -> Option<Self> {
-        let is_published = |line: &String| published.places_of(line).is_some();
+        let is_published = |line: &String| published.has_line(line);
         match rule {
             MatchRule::AnyPart => {
                 lines.retain(|part| !published.places_containing(part).is_empty())
             }
-            MatchRule::AnyLine => lines.retain(is_published),
+            MatchRule::AnyLine | MatchRule::ManyLines => lines.retain(is_published),
             _ if !lines.iter().any(is_published) => lines.clear(),
             _ => {}
         }
         (!lines.is_empty()).then_some(Self { lines, rule })
     }
 
-    /// Reads a private file. In a file of settings, each line and each password counts.
+    /// Reads a private file of any size, without the lines of its `committed` version. In a file of settings, each line
+    /// and each password counts.
     pub(crate) fn of_file(
         name: &str,
-        text: &[u8],
+        file: impl Read,
+        committed: &[u8],
         is_settings: bool,
         published: &PublishedText,
-    ) -> Vec<Self> {
-        if !is_settings {
-            let lines = significant_lines(added_lines::lines(text));
-            return Self::new_if_published(lines, MatchRule::MostLines, published)
-                .into_iter()
-                .collect();
-        }
+    ) -> io::Result<Vec<Self>> {
+        let committed: HashSet<_> =
+            added_lines::lines(committed).map(<[u8]>::trim_ascii_end).collect();
+        let mut found = Vec::new();
+        let mut lines = BTreeSet::new();
+        let mut unpublished_bytes = 0;
+        added_lines::for_each_piece(file, |piece| {
+            let is_new = |line: &&[u8]| !committed.contains(line.trim_ascii_end());
+            let new_lines: Vec<_> = added_lines::lines(piece).filter(is_new).collect();
+            found.extend(Self::of_settings(name, &new_lines, is_settings, published));
+            if is_settings {
+                return;
+            }
 
-        let PrivateSettings { lines, parts } = PrivateSettings::read(name, text);
-        let rule_groups = [(parts, MatchRule::AnyPart), (lines, MatchRule::AnyLine)];
-        rule_groups
+            for line in new_lines.into_iter().map(normalized).filter(|line| is_significant(line)) {
+                if published.has_line(&line) {
+                    lines.insert(line);
+                } else if unpublished_bytes <= KEPT_BYTES && !lines.contains(&line) {
+                    unpublished_bytes += line.len();
+                    lines.insert(line);
+                }
+            }
+        })?;
+
+        let rule = if unpublished_bytes > KEPT_BYTES {
+            MatchRule::ManyLines
+        } else {
+            MatchRule::MostLines
+        };
+        found.extend(Self::new_if_published(lines, rule, published));
+        Ok(found)
+    }
+
+    /// Reads the file that a change leaves, which is too large to compare with its old version.
+    pub(crate) fn of_large_blob(
+        git: &GitRunner<'_>,
+        change: &GitFileChange,
+        published: &PublishedText,
+    ) -> io::Result<Vec<Self>> {
+        let name = change.name();
+        git.stream(["cat-file", "blob", &change.new.id], |blob| {
+            Self::of_file(&name, blob, &[], is_env_file(&name), published)
+        })
+    }
+
+    /// Reads the passwords in a format such as JSON or YAML. With `counts_each_line`, it reads every setting too.
+    pub(crate) fn of_settings(
+        name: &str,
+        lines: &[&[u8]],
+        counts_each_line: bool,
+        published: &PublishedText,
+    ) -> Vec<Self> {
+        let mut groups = Vec::new();
+        if passwords::is_settings_file(name) {
+            groups.push((passwords::read(name, &lines.join(&b'\n')), MatchRule::AnyPart));
+        }
+        if counts_each_line {
+            let PrivateSettings { lines, parts } = PrivateSettings::read(name, &lines.join(&b'\n'));
+            groups.extend([(parts, MatchRule::AnyPart), (lines, MatchRule::AnyLine)]);
+        }
+        groups
             .into_iter()
             .filter_map(|(lines, rule)| Self::new_if_published(lines, rule, published))
             .collect()
-    }
-
-    /// Reads the passwords of a private file, if it has a format such as JSON or YAML.
-    pub(crate) fn of_passwords(
-        name: &str,
-        lines: &[&[u8]],
-        published: &PublishedText,
-        gaps: &mut SearchGaps,
-    ) -> Option<Self> {
-        if !passwords::is_settings_file(name) {
-            return None;
-        }
-
-        let passwords = passwords::read(name, &lines.join(&b'\n'));
-        if passwords.len() > MOST_PASSWORDS {
-            gaps.files_with_excess_passwords.insert(name.to_owned());
-        }
-        let passwords = passwords.into_iter().take(MOST_PASSWORDS).collect();
-        Self::new_if_published(passwords, MatchRule::AnyPart, published)
     }
 
     /// Lists the places that have a copy. First remove the lines that are public already.
@@ -98,31 +139,36 @@ impl PrivateLines {
         }
 
         let mut places = BTreeSet::new();
+        let mut copied_lines = 0;
         let mut copied_bytes = 0;
         for line in &self.lines {
             if let Some(found) = published.places_of(line) {
                 places.extend(found);
+                copied_lines += 1;
                 copied_bytes += line.len();
             }
         }
         let total_bytes: usize = self.lines.iter().map(String::len).sum();
-        let is_mostly_copied = copied_bytes * 2 > total_bytes && copied_bytes >= LEAST_COPIED_BYTES;
+        let has_many = copied_lines >= MANY_LINES || copied_bytes >= MANY_BYTES;
+        let has_most = copied_bytes * 2 > total_bytes && copied_bytes >= LEAST_COPIED_BYTES;
 
         places.retain(|place| match &self.rule {
-            MatchRule::AnyLineIn(name) => is_mostly_copied || place == name,
-            MatchRule::MostLines => is_mostly_copied,
+            MatchRule::AnyLineIn(name) => has_many || has_most || place == name,
+            MatchRule::MostLines => has_many || has_most,
+            MatchRule::ManyLines => has_many,
             MatchRule::AnyPart | MatchRule::AnyLine => true,
         });
         places
     }
 }
 
-/// Normalizes lines, and drops those that say nothing, such as `}`, `fi` and `#!/bin/sh`.
+/// Normalizes lines, and keeps those that [say something](is_significant).
 pub(crate) fn significant_lines<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> BTreeSet<String> {
-    let is_significant = |line: &String| {
-        let is_shebang =
-            line.strip_prefix("#!").is_some_and(|rest| rest.trim_start().starts_with('/'));
-        !is_shebang && line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
-    };
-    lines.into_iter().map(normalized).filter(is_significant).collect()
+    lines.into_iter().map(normalized).filter(|line| is_significant(line)).collect()
+}
+
+/// Whether a line says more than `}`, `fi` or `#!/bin/sh`.
+fn is_significant(line: &str) -> bool {
+    let is_shebang = line.strip_prefix("#!").is_some_and(|rest| rest.trim_start().starts_with('/'));
+    !is_shebang && line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
 }

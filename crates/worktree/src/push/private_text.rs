@@ -7,7 +7,6 @@ use std::path::Path;
 use std::{fs, io};
 
 use crate::create::copies;
-use crate::git::blobs::LARGE_BYTES;
 use crate::git::changes::{self, GitTreeEntry};
 use crate::git::reflog;
 use crate::git::target::MergeTarget;
@@ -60,26 +59,27 @@ impl MergePlan {
             included_files.iter().chain(self.claimed.origin.copied.keys()).collect();
         let counts = count_by_folder(names.iter().copied());
 
-        let is_large = |name: &&String| {
-            let metadata = checkout.folder.join(name).metadata();
-            !is_package(Path::new(name))
-                && metadata.is_ok_and(|found| found.len() > LARGE_BYTES as u64)
+        let search = |name: &str, file: &mut dyn io::Read| {
+            let is_settings =
+                counts.get(top_folder(name)).is_none_or(|count| *count <= MOST_SETTINGS_FILES);
+            PrivateLines::of_file(name, file, &[], is_settings, published)
         };
-        gaps.large_files.extend(names.iter().copied().filter(is_large).cloned());
-
-        let now = names.into_iter().filter_map(|name| {
-            Some((name.clone(), read_copied(&checkout.folder, name, LARGE_BYTES)?))
-        });
-        let recorded: BTreeMap<String, String> =
-            self.claimed.worktree.read(WorktreeRecordFile::Copied).unwrap_or_default();
-        let recorded_texts = recorded.into_iter().map(|(name, text)| (name, text.into_bytes()));
 
         let mut private_lines = Vec::new();
-        for (name, text) in now.chain(recorded_texts) {
-            let is_settings =
-                counts.get(top_folder(&name)).is_none_or(|count| *count <= MOST_SETTINGS_FILES);
-            private_lines.extend(PrivateLines::of_file(&name, &text, is_settings, published));
-            private_lines.extend(PrivateLines::of_passwords(&name, &[&text], published, gaps));
+        for name in names {
+            let path = checkout.folder.join(name);
+            if is_package(Path::new(name)) || !path.is_file() {
+                continue;
+            }
+            match fs::File::open(path).and_then(|mut file| search(name, &mut file)) {
+                Ok(found) => private_lines.extend(found),
+                Err(error) => gaps.add_unreadable(name.clone(), &error),
+            }
+        }
+        let recorded: BTreeMap<String, String> =
+            self.claimed.worktree.read(WorktreeRecordFile::Copied).unwrap_or_default();
+        for (name, text) in recorded {
+            private_lines.extend(search(&name, &mut text.as_bytes())?);
         }
         Ok(private_lines)
     }
@@ -123,21 +123,18 @@ impl MergePlan {
                 change.old = GitTreeEntry::absent_like(&change.old);
             }
 
-            added_lines::for_each(&git, &changes, |change, lines| {
+            added_lines::try_for_each(&git, &changes, |change, lines| {
                 let name = change.name();
                 let Some(lines) = lines else {
-                    gaps.large_files.insert(name);
-                    return;
+                    private_lines.extend(PrivateLines::of_large_blob(&git, change, published)?);
+                    return Ok(());
                 };
-                private_lines.extend(PrivateLines::of_passwords(&name, &lines, published, gaps));
-                if is_env_file(&name) {
-                    private_lines.extend(PrivateLines::of_file(
-                        &name,
-                        &lines.join(&b'\n'),
-                        true,
-                        published,
-                    ));
-                }
+                private_lines.extend(PrivateLines::of_settings(
+                    &name,
+                    &lines,
+                    is_env_file(&name),
+                    published,
+                ));
 
                 let rule = if published.has_object(&change.new.id) {
                     MatchRule::AnyLine
@@ -148,6 +145,7 @@ impl MergePlan {
                 };
                 let lines = significant_lines(lines);
                 private_lines.extend(PrivateLines::new_if_published(lines, rule, published));
+                Ok(())
             })?;
 
             let identical_changes =

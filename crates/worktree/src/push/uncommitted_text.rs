@@ -4,26 +4,22 @@
 //! Every file counts, unless git knows that it is as committed, or it is a package or build output.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::fs::File;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use crate::git::changes::{self, GitFileChange, GitTreeEntry};
 use crate::git::checkout::{GitCheckout, read_text};
 use crate::git::config::GitConfig;
 use crate::git::{GitRunner, blobs, path_from_bytes, pinned};
 use crate::merge::added_lines;
-use crate::push::exact_copies;
 use crate::push::leaks::{PublishedText, SearchGaps};
-use crate::push::passwords::is_settings_file;
+use crate::push::lfs_copies;
 use crate::push::private_lines::{MatchRule, PrivateLines};
 use crate::push::private_settings::is_env_file;
 use crate::push::untracked_files::{self, is_package};
 use crate::worktrees::list_folder;
 use crate::{MergePlan, is_among_worktrees};
-
-/// How many files of a checkout are searched.
-const MOST_FILES: usize = 1_000;
-const MOST_FILE_BYTES: u64 = 1 << 20;
 
 /// The search of one of the person's checkouts.
 struct CheckoutSearch<'a> {
@@ -87,15 +83,16 @@ impl CheckoutSearch<'_> {
         self.search_index(&index, &committed)?;
 
         let links = index.into_iter().filter(|(_, entry)| entry.is_submodule() || entry.is_link());
-        let mut paths = self.list_files(links.map(|(path, _)| path))?;
+        let paths = self.list_files(links.map(|(path, _)| path))?;
         let folder = &self.checkout.folder;
-        let pointers = paths
-            .iter()
-            .filter_map(|path| exact_copies::lfs_pointer_line(&folder.join(path), self.published));
-        self.search_hashes(pointers.collect());
-
-        let skipped = self.split_off_skipped(&mut paths);
-        self.search_hashes(exact_copies::blob_ids(&self.git, &skipped, self.published)?);
+        let published = self.published;
+        let pointers =
+            paths.iter().filter_map(|path| lfs_copies::pointer_line(&folder.join(path), published));
+        self.found.extend(PrivateLines::new_if_published(
+            pointers.collect(),
+            MatchRule::AnyLine,
+            published,
+        ));
 
         let mut edited = Vec::new();
         for path in &paths {
@@ -126,65 +123,33 @@ impl CheckoutSearch<'_> {
                 staged.push(GitFileChange { path: path.clone(), old, new: entry.clone() });
             }
         }
-        staged.sort_by_cached_key(|change| !is_env_file(&change.name()));
-        for change in staged.split_off(staged.len().min(MOST_FILES)) {
-            self.gaps.excess_files.insert(change.name());
-            self.search_hashes([change.new.id].into());
-        }
 
-        added_lines::for_each(&self.git.clone(), &staged, |change, lines| match lines {
-            Some(lines) => self.search_lines(&change.name(), &lines),
-            None => _ = self.gaps.large_files.insert(change.name()),
+        let Self { git, published, found, .. } = self;
+        added_lines::try_for_each(git, &staged, |change, lines| {
+            let name = change.name();
+            found.extend(match lines {
+                Some(lines) => {
+                    let text = lines.join(&b'\n');
+                    PrivateLines::of_file(&name, &text[..], &[], is_env_file(&name), published)?
+                }
+                None => PrivateLines::of_large_blob(git, change, published)?,
+            });
+            Ok(())
         })
     }
 
     fn search_file(&mut self, path: &Path, committed_text: &[u8]) {
         let name = path.to_string_lossy().into_owned();
-        let Ok(text) = fs::read(self.checkout.folder.join(path)) else {
-            self.gaps.unreadable_files.insert(name);
-            return;
+        let search = |file| {
+            PrivateLines::of_file(&name, file, committed_text, is_env_file(&name), self.published)
         };
-
-        let committed_lines: HashSet<_> =
-            added_lines::lines(committed_text).map(<[u8]>::trim_ascii_end).collect();
-        let is_new = |line: &&[u8]| !committed_lines.contains(line.trim_ascii_end());
-        self.search_lines(&name, &added_lines::lines(&text).filter(is_new).collect::<Vec<_>>());
+        match File::open(self.checkout.folder.join(path)).and_then(search) {
+            Ok(found) => self.found.extend(found),
+            Err(error) => self.gaps.add_unreadable(name, &error),
+        }
     }
 
-    fn search_lines(&mut self, name: &str, lines: &[&[u8]]) {
-        let text = lines.join(&b'\n');
-        self.found.extend(PrivateLines::of_file(name, &text, is_env_file(name), self.published));
-        self.found.extend(PrivateLines::of_passwords(name, lines, self.published, self.gaps));
-    }
-
-    fn search_hashes(&mut self, hashes: BTreeSet<String>) {
-        self.found.extend(PrivateLines::new_if_published(
-            hashes,
-            MatchRule::AnyLine,
-            self.published,
-        ));
-    }
-
-    /// Removes and returns the files that are too many or too large to search by line.
-    fn split_off_skipped(&mut self, paths: &mut Vec<PathBuf>) -> Vec<PathBuf> {
-        let name = |path: &PathBuf| path.to_string_lossy().into_owned();
-        let excess = paths.split_off(paths.len().min(MOST_FILES));
-        self.gaps.excess_files.extend(excess.iter().map(name));
-
-        let is_large = |path: &mut PathBuf| {
-            self.checkout
-                .folder
-                .join(path)
-                .metadata()
-                .is_ok_and(|found| found.len() > MOST_FILE_BYTES)
-        };
-        let large: Vec<_> = paths.extract_if(.., is_large).collect();
-        self.gaps.large_files.extend(large.iter().map(name));
-        [excess, large].concat()
-    }
-
-    /// Lists the files to search: `.env` files, then those that git does not ignore, then those of
-    /// small folders. Within a folder, settings come first.
+    /// Lists the files on disk that may differ from their committed version, or have none.
     fn list_files(
         &mut self,
         links_and_submodules: impl Iterator<Item = PathBuf>,
@@ -213,20 +178,6 @@ impl CheckoutSearch<'_> {
         )?;
         let mut paths = Vec::from_iter(&below | &unignored);
         paths.retain(|path| self.checkout.folder.join(path).is_file());
-
-        let top_folder = |path: &Path| path.iter().next().map(ToOwned::to_owned);
-        let mut folder_sizes = HashMap::new();
-        for path in &paths {
-            *folder_sizes.entry(top_folder(path)).or_insert(0_usize) += 1;
-        }
-        paths.sort_by_cached_key(|path| {
-            (
-                !is_env_file(&path.to_string_lossy()),
-                !unignored.contains(path),
-                folder_sizes.get(&top_folder(path)),
-                !is_settings_file(&path.to_string_lossy()),
-            )
-        });
         Ok(paths)
     }
 }

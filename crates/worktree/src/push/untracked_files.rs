@@ -103,10 +103,14 @@ impl FolderWalk<'_> {
     fn enter(&mut self, folder: &Path) -> Vec<PathBuf> {
         let name = folder.to_string_lossy().into_owned();
         let path = self.checkout.folder.join(folder);
-        let (Ok(target), Ok(entries)) = (path.canonicalize(), fs::read_dir(&path)) else {
-            self.gaps.unreadable_files.insert(name);
-            return Vec::new();
-        };
+        let (target, entries) =
+            match path.canonicalize().and_then(|target| Ok((target, fs::read_dir(&path)?))) {
+                Ok(opened) => opened,
+                Err(error) => {
+                    self.gaps.add_unreadable(name, &error);
+                    return Vec::new();
+                }
+            };
 
         let inner_path = target.strip_prefix(&self.root).ok();
         if inner_path.is_some_and(|inner| inner != folder && path.is_symlink())

@@ -214,23 +214,51 @@ fn the_search_runs_no_filter_of_another_worktree() {
 }
 
 #[test]
-fn each_limit_that_cuts_the_search_short_is_named() {
+fn some_rows_are_found_in_a_file_of_any_size_and_state() {
+    // The copied rows are at the end, behind 1.4 MB or 11 MB.
+    const FILE: &str = r"rows() { yes $(printf %0999d 0) | head -n $1 | cat -n; seq -f '%g,paid' $2 $(($2 + 49)); }
+        rows 0 1000 > small.csv; rows 1400 2000 > medium.csv; rows 11000 3000 > large.csv";
+    for state in [
+        "echo '*.csv' >> .git/info/exclude",
+        "echo '*.csv' | tee -a .git/info/exclude > .worktreeinclude",
+        "git add *.csv; rm *.csv",
+        "git switch -qc data; git add *.csv; git commit -qm data; git switch -q main",
+    ] {
+        let shop = shop_with_remote();
+        shop.sh(&format!("{FILE}; {state}"));
+
+        shop.work("leak", "for n in 1 2 3; do seq -f '%g,paid' ${n}010 2 ${n}048 > b$n; done");
+        shop.refuses("push leak", ", in b1, b2, b3.");
+        assert!(!at_server(&shop, "cat-file --batch-all-objects --batch").contains("paid"));
+    }
+}
+
+#[test]
+fn neither_many_files_nor_many_passwords_cut_the_search_short() {
     let shop = shop_with_remote();
-    shop.sh(r"echo data > .git/info/exclude; mkdir data; (cd data; touch $(seq 1000 1999))
-        ln -s .. up; seq 200000 > dump; echo DB_PASSWORD=hunter22 > data/prod.env
-        seq -f 'token: abc%g' 1000 1200 > users.yml; echo beyond the limit > data/1999");
-    shop.work("leak", "echo 'connect(hunter22)' > b; echo beyond the limit > c");
+    shop.sh(r"echo data > .git/info/exclude; mkdir data; (cd data; touch $(seq 1000 2100))
+        seq -f 'token: abc%g' 10000 99999 > users.yml; echo in the last file > data/2100
+        seq -f 'row %g' 200000 > dump");
+    shop.work("leak", "echo 'connect(abc99999)' > b; echo in the last file > c");
     shop.refuses("push leak", "uncommitted files, in b, c.");
 
-    shop.work("w", "echo own > b");
-    shop.sh(r"printf 'commit refs/heads/long\ncommitter a <a@example.org> %s +0000\ndata 0\n' $(seq 10001) | git fast-import --quiet");
-    let warnings = shop.json("push w")["warnings"].to_string();
-    for warning in [
-        "too large: dump.",
-        "passwords in users.yml.",
-        "skipped data/1997, data/1998, data/1999, up.",
-        "limit of unpushed commits",
+    shop.work("w", "echo 'connect(abc1)' > b; seq -f 'row %g' 3 > c");
+    assert_eq!(shop.json("push w")["warnings"], serde_json::json!([]));
+}
+
+#[test]
+fn a_search_that_is_cut_short_refuses_the_push() {
+    for (cause, said) in [
+        ("ln -s .. up", "limit of files in up."),
+        (
+            r"printf 'commit refs/heads/long\ncommitter a <a@example.org> %s +0000\ndata 0\n' $(seq 10001) | git fast-import --quiet",
+            "limit of unpushed commits",
+        ),
     ] {
-        assert!(warnings.contains(warning), "{warnings}");
+        let shop = shop_with_remote();
+        shop.work("w", "echo own > b");
+        shop.sh(cause);
+        shop.refuses("push w", said);
+        assert!(!at_server(&shop, "branch").contains("worker"));
     }
 }

@@ -39,7 +39,7 @@ impl PendingMerge {
 
     /// Returns the changed scripts, if there are any. Only an answer in a terminal confirms them.
     #[must_use]
-    pub fn needs_terminal(&self) -> Option<String> {
+    pub fn changed_scripts(&self) -> Option<String> {
         (!self.plan.changed_scripts.is_empty()).then(|| self.plan.changed_scripts.join(", "))
     }
 

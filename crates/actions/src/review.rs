@@ -312,7 +312,12 @@ impl WorkerReviewer<'_> {
                 plan => plan?,
             };
 
-            if !is_terminal && let Some(scripts) = merge.needs_terminal() {
+            if !is_terminal && let Some(finding) = merge.plan.credential_finding() {
+                return Err(io::Error::other(format!(
+                    "{finding} Merge it in a terminal, with `messaging merge {name}`"
+                )));
+            }
+            if !is_terminal && let Some(scripts) = merge.changed_scripts() {
                 return Err(io::Error::other(format!(
                     "This work changes what git runs, so merge it in a terminal, with `messaging merge {name}`: {scripts}"
                 )));

@@ -36,6 +36,7 @@ use crate::{MergeError, MergeOptions, MergePlan, Worktree};
 use fast_forward::{FastForwardMerge, MergeLock};
 use plan::PlanPurpose;
 use progress::RecordedMerge;
+use warnings::CredentialReport;
 
 /// The outcome of a merge.
 #[derive(Clone, Debug, Serialize)]
@@ -98,18 +99,29 @@ impl MergePlan {
         [vec![one_line(&action, 600)], self.risk_warnings()].concat().join(" ")
     }
 
+    /// Returns a terminal-safe sentence, if the commits may add a credential. Only the person's answer in a terminal
+    /// confirms that.
+    #[must_use]
+    pub fn credential_finding(&self) -> Option<String> {
+        warnings::sentence_with_names(warnings::CREDENTIAL, &self.credentials)
+    }
+
     /// Creates the commits, checks them, and fast-forwards the person's branch to them. `is_confirmed` says that
     /// they have agreed to run the [check](Self::pending_check), [`hooks`](Self::hooks), [`commands`](Self::commands)
-    /// and [`changed_scripts`](Self::changed_scripts).
+    /// and [`changed_scripts`](Self::changed_scripts), and to commit a [credential](Self::credential_finding).
     ///
     /// Errors: a hook or the check refused, the checkout has changed since the plan, or a changed script
-    /// would run without consent. The checkout is then as it was, unless the error says otherwise.
+    /// or a credential lacks consent. The checkout is then as it was, unless the error says otherwise.
     pub fn run(
         mut self,
         is_confirmed: bool,
         observer: &CheckObserver<'_>,
     ) -> Result<MergeOutcome, MergeError> {
         if !is_confirmed {
+            if let Some(finding) = self.credential_finding() {
+                let refusal = format!("{finding} The person must confirm the merge in a terminal");
+                return Err(MergeError::Other(refusal));
+            }
             self.keep_only_unasked_programs()?;
         }
 
@@ -163,6 +175,9 @@ impl MergePlan {
         let lock = MergeLock::acquire(&self.target.worktrees, &self.target.checkout)?;
         self.run_commit_hooks(&lock)?;
         let new_tip = self.create_commits()?;
+        if !self.hooks.is_empty() {
+            self.require_no_new_credentials(&new_tip)?;
+        }
         self.run_check(&new_tip, observer)?;
 
         let merge = RecordedMerge {
@@ -174,6 +189,19 @@ impl MergePlan {
         let worktree = self.claimed.worktree.path.clone();
         FastForwardMerge { worktree, tip: self.tip.clone(), merge }.run(&self.target, &lock)?;
         Ok(new_tip)
+    }
+
+    /// Refuses a credential that a hook has added, because the person was not asked about it.
+    fn require_no_new_credentials(&self, new_tip: &str) -> io::Result<()> {
+        let git = self.target.git();
+        let changes = changes::of_commit_range(&git, &[new_tip, "--not", &self.ours])?;
+        let texts = self.steps.iter().map(|step| &step.text);
+        let found = CredentialReport::find(&git, &self.ours, &changes, texts)?.places;
+        let start = "nothing was merged, because your git hooks may have added a credential to";
+        match warnings::sentence_with_names(start, &(&found - &self.credentials)) {
+            Some(refusal) => Err(io::Error::other(refusal + " --no-verify skips the hooks")),
+            None => Ok(()),
+        }
     }
 
     /// Warns if the work was written on a remote's commits that the branch lacks.

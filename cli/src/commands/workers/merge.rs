@@ -27,7 +27,7 @@ use crate::{access, complete, prompt};
 ///
 /// The commits are built outside your checkout, which then changes once, by a fast-forward. Your commit hooks and your
 /// check run once you confirm, or with --yes. If either fails, after a conflict, or if your uncommitted work is in the way,
-/// nothing changes.
+/// nothing changes. If the commits may add a credential, you must confirm that in a terminal, even with --yes.
 ///
 /// Examples:
 ///   messaging merge tests
@@ -113,7 +113,7 @@ impl MergeArgs {
                  merges it into your branch anyway."
             )));
         }
-        let Some(is_confirmed) = confirm_running_scripts(context, name, &merge).await? else {
+        let Some(is_confirmed) = confirm_merge(context, name, &merge).await? else {
             return Ok(CliOutput::declined());
         };
 
@@ -185,19 +185,31 @@ pub(super) fn recover_interrupted_merge(context: &CliContext, worktree: &Worktre
 
 /// Returns whether the check, hooks and changed scripts may run, or `None` if the person declines the merge.
 ///
-/// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed.
-async fn confirm_running_scripts(
+/// Errors: `forbidden` if only `--yes` stands behind a script that the worker changed, or for a credential that the
+/// person cannot confirm.
+async fn confirm_merge(
     context: &CliContext,
     name: &SessionName,
     merge: &PendingMerge,
 ) -> Result<Option<bool>, CliError> {
     let has_yes_flag = context.globals.yes;
-    let changed_scripts = merge.needs_terminal();
-    if changed_scripts.is_none() && (has_yes_flag || merge.needs_no_confirmation()) {
+    let changed_scripts = merge.changed_scripts();
+    let credential = merge.plan.credential_finding();
+    if changed_scripts.is_none()
+        && credential.is_none()
+        && (has_yes_flag || merge.needs_no_confirmation())
+    {
         return Ok(Some(has_yes_flag));
     }
     if prompt::can_ask() && access::require_person(context).is_ok() {
         return Ok(prompt::confirm(&merge.question()).await?.then_some(true));
+    }
+    if let Some(finding) = credential {
+        let error_message = format!("{finding} The person must confirm the merge in a terminal");
+        return Err(untrusted_cause_error(context, Code::Forbidden, name, &error_message).with_remedy(
+            "run the command in your own terminal, or have the credential taken out. --squash leaves out \
+             earlier commits, and -m replaces their messages.",
+        ));
     }
     if !has_yes_flag || merge.plan.hooks.is_empty() {
         return Ok(Some(false));

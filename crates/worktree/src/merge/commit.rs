@@ -12,6 +12,7 @@ use messaging_ipc::shapes::Observed;
 use crate::git::changes::{self, GitFileChange};
 use crate::git::{CancelCheckFn, GitRunner};
 use crate::merge::snapshot::{SnapshotOmissions, WorktreeSnapshot};
+use crate::merge::warnings::CredentialReport;
 use crate::merge::{conflicts, warnings};
 use crate::records::WorktreeRecordFile;
 use crate::{BRANCH_PREFIX, LockedWorktree, MergeError, abbreviate_list};
@@ -100,7 +101,7 @@ impl LockedWorktree {
             &git,
             &self.origin.progress.rev_list_range(&start, &tip),
         )?);
-        let mut warnings = warnings::credential_warnings(&git, &start, &changes)?;
+        let mut warnings = CredentialReport::find(&git, &start, &changes, [])?.warnings();
         let settings = &self.worktree.all.harness_settings;
         warnings.extend(warnings::merge_warnings(&changes, &self.origin.progress, settings));
 

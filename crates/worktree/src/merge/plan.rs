@@ -6,8 +6,6 @@
 use std::collections::BTreeSet;
 use std::io;
 
-use messaging_core::secrets;
-
 use crate::check::{CheckObserver, PlannedCheck};
 use crate::create::links;
 use crate::git::changes::{self, GitFileChange};
@@ -19,6 +17,7 @@ use crate::merge::fast_forward::{self, MergeLock};
 use crate::merge::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::merge::scripts::{self, ChangedScripts};
 use crate::merge::stage::StageCheckout;
+use crate::merge::warnings::CredentialReport;
 use crate::merge::{conflicts, warnings};
 use crate::{LockedWorktree, Worktree, abbreviate_list};
 
@@ -90,6 +89,8 @@ pub struct MergePlan {
     pub changed_scripts: Vec<String>,
     /// Git's settings whose commands cannot be skipped, and may load the worker's files.
     pub commands: Vec<String>,
+    /// The files, and other places, to which the commits may add a credential.
+    pub(crate) credentials: BTreeSet<String>,
     pub(crate) claimed: LockedWorktree,
     pub(crate) target: MergeTarget,
     pub(crate) options: MergeOptions,
@@ -152,6 +153,7 @@ impl Worktree {
             hooks: Vec::new(),
             changed_scripts: Vec::new(),
             commands: Vec::new(),
+            credentials: BTreeSet::new(),
             reference: "HEAD".to_owned(),
             included: None,
             merged_parent: None,
@@ -413,9 +415,11 @@ impl MergePlan {
         let Self { claimed, changes, steps, .. } = self;
         let git = self.target.git();
         // A push searches its final commits instead.
-        let is_local = self.purpose != PlanPurpose::Push;
-        if is_local {
-            self.warnings.extend(warnings::credential_warnings(&git, &self.ours, changes)?);
+        if self.purpose != PlanPurpose::Push {
+            let texts = steps.iter().map(|step| &step.text);
+            let report = CredentialReport::find(&git, &self.ours, changes, texts)?;
+            self.warnings.extend(report.warnings());
+            self.credentials = report.places;
         }
         let settings = &claimed.worktree.all.harness_settings;
         self.warnings.extend(warnings::merge_warnings(changes, &claimed.origin.progress, settings));
@@ -423,15 +427,6 @@ impl MergePlan {
         if let Some(last) = steps.last() {
             let net_changes = changes::between(&git, &self.ours, &last.tree)?;
             self.warnings.extend(warnings::content_outside_diff(&git, &net_changes, changes)?);
-        }
-        let mut texts = steps
-            .iter()
-            .flat_map(|step| step.text.author.iter().flatten().chain([&step.text.message]));
-        if is_local && texts.any(|text| secrets::find_in_bytes(text.as_bytes()).is_some()) {
-            self.warnings.push(
-                "A commit message or its author may contain a credential. Set another with -m."
-                    .to_owned(),
-            );
         }
         Ok(())
     }

@@ -12,36 +12,74 @@ use crate::abbreviate_list;
 use crate::git::changes::GitFileChange;
 use crate::git::{GitRunner, blobs};
 use crate::merge::added_lines;
+use crate::merge::history::CommitText;
 use crate::merge::progress::WorktreeMergeProgress;
 
 /// The start of the warning about files with a credential.
 pub(crate) const CREDENTIAL: &str = "The work may add a credential to";
 
-/// The start of the warning about files that are not read.
+/// The start of the warning about large files.
 pub(crate) const LARGE: &str = "The work has files over 10 MB:";
 
-/// Returns a terminal-safe sentence about credentials in changes to the commit `start`, and one about large files.
-pub(crate) fn credential_warnings(
-    git: &GitRunner<'_>,
-    start: &str,
-    changes: &[GitFileChange],
-) -> io::Result<Vec<String>> {
-    let mut scan = CredentialScan::default();
-    added_lines::try_for_each(git, changes, |change, lines| {
-        scan.add(&change.name(), lines.as_deref());
-        Ok(())
-    })?;
+/// The places of text that is in no file.
+pub(crate) const MESSAGE: &str = "a commit's message or author";
+pub(crate) const NAME: &str = "a file's name";
 
-    let mut suspect_lines: HashSet<_> = scan.suspect_lines().collect();
-    if !suspect_lines.is_empty() {
-        added_lines::read_files_of(git, &[start.to_owned()], |text| {
-            for line in added_lines::lines(text) {
-                suspect_lines.remove(&added_lines::normalized(line));
+/// What a search for credentials has found.
+pub(crate) struct CredentialReport {
+    /// The files, and other places, that may have one.
+    pub(crate) places: BTreeSet<String>,
+    large_files: BTreeSet<String>,
+}
+
+impl CredentialReport {
+    /// Searches changes to the commit `start`, and the texts of their commits.
+    pub(crate) fn find<'a>(
+        git: &GitRunner<'_>,
+        start: &str,
+        changes: &[GitFileChange],
+        texts: impl IntoIterator<Item = &'a CommitText>,
+    ) -> io::Result<Self> {
+        let mut scan = CredentialScan::default();
+        added_lines::try_for_each(git, changes, |change, lines| {
+            let name = change.name();
+            scan.add(&name, lines.as_deref());
+            if lines.is_some() {
+                return Ok(());
             }
+            git.stream(["cat-file", "blob", &change.new.id], |blob| {
+                added_lines::for_each_piece(blob, |piece| {
+                    scan.add(&name, Some(&added_lines::lines(piece).collect::<Vec<_>>()));
+                })
+            })
         })?;
+
+        let mut suspect_lines: HashSet<_> = scan.suspect_lines().collect();
+        if !suspect_lines.is_empty() {
+            added_lines::read_files_of(git, &[start.to_owned()], |text| {
+                for line in added_lines::lines(text) {
+                    suspect_lines.remove(&added_lines::normalized(line));
+                }
+            })?;
+        }
+
+        let mut places = scan.with_credentials(&suspect_lines);
+        let has_credential = |text: &String| secrets::find_in_bytes(text.as_bytes()).is_some();
+        let mut texts =
+            texts.into_iter().flat_map(|text| text.author.iter().flatten().chain([&text.message]));
+        places.extend(texts.any(has_credential).then(|| MESSAGE.to_owned()));
+        let mut new_files = changes.iter().filter(|change| change.old.is_absent());
+        places.extend(
+            new_files.any(|change| has_credential(&change.name())).then(|| NAME.to_owned()),
+        );
+        Ok(Self { places, large_files: scan.large })
     }
-    let findings = [(CREDENTIAL, &scan.with_credentials(&suspect_lines)), (LARGE, &scan.large)];
-    Ok(findings.iter().filter_map(|(start, names)| sentence_with_names(start, names)).collect())
+
+    /// Returns a terminal-safe sentence about the credentials, and one about large files.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let findings = [(CREDENTIAL, &self.places), (LARGE, &self.large_files)];
+        findings.iter().filter_map(|(start, names)| sentence_with_names(start, names)).collect()
+    }
 }
 
 /// The added lines that may have a credential, until it is known which of them the repository has already.

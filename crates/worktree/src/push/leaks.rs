@@ -13,13 +13,11 @@ use crate::MergePlan;
 use crate::git::changes::{self, GitFileChange};
 use crate::merge::added_lines::{self, normalized};
 use crate::merge::history;
-use crate::merge::warnings::{self, CredentialScan};
+use crate::merge::warnings::{self, CredentialScan, MESSAGE, NAME};
 use crate::push::destination::PushRemotes;
 use crate::push::private_lines::{MatchRule, PrivateLines};
 
-/// The places of published text that is in no file.
-const MESSAGE: &str = "a commit's message or author";
-const NAME: &str = "a file's name";
+/// The place of a request's title and description.
 const REQUEST: &str = "the request's text";
 /// The size of the table of [`fragment_hashes`], as a power of two.
 const FRAGMENT_BITS: u32 = 25;

@@ -43,11 +43,42 @@ fn a_squash_brings_no_earlier_content_and_warns_of_none() {
 }
 
 #[test]
-fn a_credential_in_a_commit_message_is_named() {
-    let shop = GitRepoFixture::new();
-    shop.work("w", &format!("echo two > a; git commit -qam Two -m {TOKEN}"));
+fn a_credential_in_any_place_is_merged_only_with_the_persons_answer() {
+    const MESSAGE: &str = "a commit's message or author";
+    for (script, place) in [
+        (format!("echo {TOKEN} > b"), "b"),
+        (format!("echo {TOKEN} > b; git add b; git commit -qm b; echo clean > b"), "b"),
+        (format!("echo {TOKEN} | iconv -t UTF-16 > b"), "b"),
+        (format!("yes $(printf %0999d 0) | head -n 11000 > b; echo {TOKEN} >> b"), "b"),
+        (format!("echo two > a; git commit -qam Two -m {TOKEN}"), MESSAGE),
+        (format!("echo two > a; git commit -qam Two --author \"{TOKEN} <a@b>\""), MESSAGE),
+        (format!("touch {TOKEN}; git add .; git commit -qm Add"), "a file's name"),
+    ] {
+        let shop = GitRepoFixture::new();
+        shop.work("w", &script);
+        let before = shop.state();
+        let finding = format!("may add a credential to {place}.");
 
-    assert!(shop.ok("merge w").contains("A commit message or its author may contain a credential"));
+        shop.refuses("merge w --no-verify", &finding);
+        assert_eq!(shop.state(), before, "{script}");
+        assert!(shop.ok("merge w --confirmed").contains(&finding), "{script}");
+        assert_ne!(shop.state(), before, "{script}");
+    }
+}
+
+#[test]
+fn a_credential_that_a_hook_adds_is_not_merged() {
+    for (hook, script, place) in [
+        ("pre-commit", format!("echo {TOKEN} >> a; git add a"), "a."),
+        ("commit-msg", format!("echo {TOKEN} >> \"$1\""), "a commit's message"),
+    ] {
+        let shop = GitRepoFixture::new();
+        shop.hook(hook, &script);
+        shop.work("w", "echo two > a");
+
+        shop.refuses("merge w --confirmed", &format!("may have added a credential to {place}"));
+        assert_eq!(shop.sh("cat a"), "one\n");
+    }
 }
 
 #[test]

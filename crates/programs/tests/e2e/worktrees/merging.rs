@@ -146,12 +146,36 @@ fn credentials_large_files_and_settings_are_named_in_the_log_and_the_merge() {
         touch .bashrc; chmod 444 .bashrc",
     );
     assert!(shop.ok("diff w --color always").contains("\u{1b}[32m+more"));
-    let merged = shop.workers("merge w");
-    for said in ["credential to leak.", "10 MB: big.", "run commands: .mcp.json."] {
+    assert!(shop.ok("logs w").contains("credential to leak."), "{worker}");
+    assert_eq!(shop.workers("merge w").status, 5);
+
+    shop.sh(&format!("rm {}/leak", worker["cwd"]));
+    let merged = shop.workers("merge w --squash");
+    for said in ["10 MB: big.", "run commands: .mcp.json."] {
         assert!(shop.ok("logs w").contains(said), "{worker}");
         assert!(merged.stderr.contains(said), "{merged:?}");
     }
     assert!(merged.stdout.contains("not merged: the changes to .bashrc"), "{merged:?}");
+}
+
+#[test]
+fn a_credential_is_merged_only_after_an_answer_in_a_terminal() {
+    let shop = WorktreeE2eFixture::new();
+    let token = "printf 'ghp_%s%s\\n' aB3dE5fG7hJ9kL1mN2 pQ4rS6tU8vW0xY2zA4";
+    shop.work("w", &format!("{token} > leak"));
+
+    for flags in ["", " --yes", " --yes --no-verify", " --yes --squash", " --yes --resolve"] {
+        let refused = shop.verb(&format!("merge w{flags}"));
+        assert!(
+            refused.status == 5 && refused.stderr.contains("credential to leak."),
+            "{refused:?}"
+        );
+        assert!(!shop.folder.join("leak").exists(), "{flags}");
+    }
+    crate::ui::play(
+        &mut shop.terminal("merge w --yes"),
+        &[("", "credential to leak."), ("", "Continue?"), ("y\r", "merged 1 commit")],
+    );
 }
 
 #[test]

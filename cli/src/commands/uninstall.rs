@@ -354,7 +354,9 @@ fn unmerged_worktrees(worktrees: &WorktreeRegistry, workers: &[Worker]) -> Vec<P
     let worker_worktrees =
         workers.iter().filter_map(|worker| worktrees.containing(Path::new(worker.cwd.as_ref()?)));
     let has_work = |worktree: &Worktree| {
-        worktree.has_unmerged_commits(&current_dir) || worktree.has_uncommitted_files()
+        worktree.has_unmerged_commits(&current_dir)
+            || worktree.has_uncommitted_files()
+            || worktree.changes_outside_branch().is_ok_and(|names| !names.is_empty())
     };
     let mut all_worktrees: Vec<_> = worktrees
         .recorded_worktrees()

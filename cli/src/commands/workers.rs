@@ -131,7 +131,8 @@ enum WorkersCommand {
     Merge(MergeArgs),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///
-    /// Unmerged work is kept unless --force is given. The exit status is then 1 if you named the worker.
+    /// A worktree with unmerged work, or with ignored files that its worker wrote, is kept unless --force is given. The exit
+    /// status is then 1 if you named the worker.
     ///
     /// Examples:
     ///   messaging workers clean

@@ -221,6 +221,11 @@ pub(crate) async fn with_next_step(
         && observed.files.total + observed.outside.total == 0
     {
         report.with_note(format!("Next: `messaging workers clean {name}` removes its worktree."))
+    } else if observed.folder.is_some() && observed.error.is_none() && observed.files.total == 0 {
+        report.with_note(format!(
+            "Next: copy what you need from {}. `messaging discard {name}` then deletes that worktree.",
+            one_line(observed.folder.as_deref().unwrap_or_default(), 4_096)
+        ))
     } else if facts.in_review {
         report
     } else if facts.request_conflicts {

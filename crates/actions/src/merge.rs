@@ -58,7 +58,7 @@ impl PendingMerge {
         match self.after {
             AfterMerge::KeepWorktree => self.plan.confirmation_question(),
             AfterMerge::RemoveWorktree => format!(
-                "{} Its worktree is then removed, with its ignored files.",
+                "{} Its worktree is then removed, unless it has changes that no branch holds.",
                 self.plan.confirmation_question()
             ),
         }

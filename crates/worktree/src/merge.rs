@@ -9,6 +9,7 @@ pub(crate) mod detection;
 mod edits;
 pub(crate) mod fast_forward;
 pub(crate) mod history;
+mod ignored_files;
 pub(crate) mod plan;
 pub(crate) mod portable;
 mod prerequisites;

@@ -57,6 +57,8 @@ pub(crate) enum WorktreeRecordFile {
     Copied,
     /// The title and the text that the person has edited for its request.
     Description,
+    /// The stamps of the untracked files that the setup command left.
+    SetupOutput,
 }
 
 /// Whether one of a worktree's records has this file name, before its `.json`.
@@ -83,6 +85,7 @@ impl WorktreeRecordFile {
             Self::Imported => "imported.json",
             Self::Copied => "copied.json",
             Self::Description => "description.json",
+            Self::SetupOutput => "setup-output.json",
             Self::Stamps => "stamps.json",
             Self::Request => "request.json",
         }

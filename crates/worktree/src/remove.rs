@@ -61,7 +61,7 @@ impl Worktree {
             if force { Vec::new() } else { locked_worktree.commit_left_over()?.changes };
         if !omitted_changes.is_empty() {
             return Err(io::Error::other(format!(
-                "no branch holds the changes to {}; copy them from {}, and then add --force",
+                "no branch holds the changes to {}; copy what you need from {}, and then discard the worker",
                 abbreviate_list(&omitted_changes),
                 self.path.display()
             )));

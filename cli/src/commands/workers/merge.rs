@@ -134,10 +134,15 @@ impl MergeArgs {
             .rebase
             .as_ref()
             .map(|command| format!("`{}` gives you its files, and ", one_line(command, 400)));
-        let next_step_hint = format!(
-            "Next: {}`messaging workers clean {name}` removes its worktree and branch.",
-            rebase_hint.unwrap_or_default()
-        );
+        let removal_hint = if merged.outside.is_empty() {
+            format!("`messaging workers clean {name}` removes its worktree and branch.")
+        } else {
+            let folder = one_line(&worktree.path().to_string_lossy(), 4_096);
+            format!(
+                "what was not merged is in {folder}. `messaging discard {name}` deletes that worktree."
+            )
+        };
+        let next_step_hint = format!("Next: {}{removal_hint}", rebase_hint.unwrap_or_default());
         let source = if context.screen.tty {
             worktree.branch_display_name(&merged.branch)
         } else {

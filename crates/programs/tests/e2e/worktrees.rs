@@ -270,6 +270,25 @@ fn a_link_to_the_persons_files_is_named_and_not_merged() {
 }
 
 #[test]
+fn an_ignored_result_is_named_and_stays_until_it_is_discarded() {
+    let shop = WorktreeE2eFixture::new();
+    shop.sh("echo '*.csv' > .git/info/exclude");
+    shop.work("w", "echo rows > results.csv");
+
+    let result = shop.workers("wait w");
+    assert!(
+        result.stdout.contains("results.csv") && !result.stdout.contains("No changes"),
+        "{result:?}"
+    );
+    assert!(result.stderr.contains("messaging discard w"), "{result:?}");
+    assert!(shop.ok("clean").contains("no branch holds the changes to results.csv"));
+    assert_eq!(shop.sh(r#"cat "$TREES"/w-*/results.csv"#), "rows\n");
+
+    assert_eq!(shop.verb("discard w --yes").status, 0);
+    shop.assert_nothing_is_left();
+}
+
+#[test]
 fn included_links_stay_links() {
     let shop = WorktreeE2eFixture::new();
     shop.sh(r#"echo tools/ | tee .gitignore > .worktreeinclude; git add .; git commit -qm more

@@ -96,7 +96,8 @@ impl OfferServer<'_> {
             lines.push(format!("Follow-ups that it may have missed: {missed_count}."));
         }
         // The folder and the branch are of no use on the requester's device.
-        let has_no_changes = observed.folder.take().is_some() && observed.files.total == 0;
+        let has_no_changes =
+            observed.folder.take().is_some() && observed.files.total + observed.outside.total == 0;
         observed.branch = None;
         if has_no_changes {
             lines.push("No changes.".to_owned());

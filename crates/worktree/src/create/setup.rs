@@ -18,7 +18,7 @@ pub(crate) const SETUP_KEY: &str = "messaging.setup";
 const SHOWN_BYTES: u64 = 400;
 
 impl Worktree {
-    /// Runs the command, if there is one, and records the files that it writes as copies.
+    /// Runs the command, if there is one, and records the files that it writes, which are not the worker's.
     pub(crate) fn set_up(
         &self,
         git: &GitRunner<'_>,
@@ -52,7 +52,7 @@ impl Worktree {
         origin.copied.extend(
             names.into_iter().filter_map(|name| self.file_stamp(&name).map(|stamp| (name, stamp))),
         );
-        Ok(())
+        self.record_setup_output(git)
     }
 }
 

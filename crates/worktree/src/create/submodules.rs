@@ -107,6 +107,7 @@ impl Worktree {
             "--ignore-submodules=all",
         ]);
         let mut is_dirty = !status.is_ok_and(|lines| lines.is_empty());
+        is_dirty |= !self.ignored_files(&git, origin).is_ok_and(|names| names.is_empty());
         let main_checkout =
             self.checkout.folder.join(folder.strip_prefix(&self.path).unwrap_or(folder));
         let tips = submodule.git().with_cancel(cancel).run([

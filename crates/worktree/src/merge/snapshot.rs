@@ -2,7 +2,7 @@
 //! Spec: §11 "Workers"
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use messaging_runtime::files;
@@ -23,7 +23,7 @@ pub(crate) struct WorktreeSnapshot {
 /// What a snapshot's tree does not hold.
 #[derive(Default)]
 pub(crate) struct SnapshotOmissions {
-    /// Changed repositories inside the worktree, and ignored files that we copied and the worker edited.
+    /// Changed repositories inside the worktree, and ignored files that the worker wrote or edited.
     pub(crate) changes: Vec<String>,
     /// Links and placeholders that only served the worker. They are named, but are no work to keep.
     scaffolding: Vec<String>,
@@ -40,6 +40,14 @@ impl Worktree {
     /// checkout.
     pub(crate) fn is_checked_out(&self) -> bool {
         self.git_dir().join("index").exists() && self.path.exists()
+    }
+
+    /// Names the changes that no commit can hold, such as ignored files. Only discarding the worktree deletes them.
+    ///
+    /// Errors: git's message.
+    pub fn changes_outside_branch(&self) -> io::Result<Vec<String>> {
+        let origin = self.origin()?;
+        Ok(self.snapshot(&self.private_git(&origin, None)?, &origin)?.left_out.changes)
     }
 
     /// Stages the worktree's files in the private index, and stores them as a tree.
@@ -93,6 +101,12 @@ impl Worktree {
             omitted_changes
                 .extend(edited_copies.into_iter().filter(|name| !tracked.contains(*name)).cloned());
         }
+        let mut ignored = self.ignored_files(git, origin)?;
+        let is_named = |name: &String| {
+            omitted_changes.iter().any(|repository| Path::new(name).starts_with(repository))
+        };
+        ignored.retain(|name| !is_named(name));
+        omitted_changes.extend(ignored);
         // Earlier versions put worktrees inside each other.
         let nested_worktrees = fs::read_dir(self.path.join(FOLDER)).into_iter().flatten().flatten();
         omitted_changes.extend(

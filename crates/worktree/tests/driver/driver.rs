@@ -1,6 +1,6 @@
 //! Runs one worktree operation without a daemon, in a process that a test can isolate and kill.
 //!
-//! `spawn NAME [--base=X] [--confirmed] [--uncommitted] SCRIPT`, `resume NAME SCRIPT`, `diff NAME`, `state NAME`, `clean NAME [--force]`,
+//! `spawn NAME [--base=X] [--confirmed] [--uncommitted] SCRIPT`, `resume NAME SCRIPT`, `diff NAME`, `state NAME`, `clean NAME [--force]`, `expire NAME`,
 //! `merge NAME [--confirmed] [--no-verify] [--squash] [--message=TEXT] [--resolve] [--agent]`,
 //! `check NAME [--agent] [--command=LINE] [--limit=SECONDS]`, `checked NAME`, `pushed NAME`,
 //! `push NAME [--branch=B] [--base=B] [--remote=R] [--merged-head=ID] [--resolve] [--gitlab]`, and `import NAME BASE PATCH...`.
@@ -93,6 +93,7 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
         }
         "push" => push(&worktree, flags)?,
         "merge" => merge(&worktree, &cwd, flags)?,
+        "expire" => worktree.remove_folder().map(|()| String::new())?,
         "clean" => worktree.remove(&cwd, flags.contains(&"--force"))?.unwrap_or_default(),
         _ => return Err(io::ErrorKind::InvalidInput.into()),
     };

@@ -54,6 +54,69 @@ fn work_that_git_status_does_not_show_keeps_the_worktree() {
     }
 }
 
+/// Returns a shop that ignores everything but `a` and `*.json`, also in its submodule.
+fn shop_that_ignores() -> GitRepoFixture {
+    let shop = GitRepoFixture::new();
+    shop.add_submodule();
+    shop.sh(r"printf '*\n!*/\n!a\n!*.json\n' | tee .gitignore > lib/.gitignore
+        git -C lib add -f .gitignore; git -C lib commit -qm ignore
+        mkdir web; echo {} > web/package.json; git add -f .gitignore lib web; git commit -qm ignore
+        git config messaging.setup 'mkdir gen; echo setup | tee gen/client.ts local.db lib/built'");
+    shop
+}
+
+#[test]
+fn an_ignored_file_is_named_and_keeps_the_worktree_until_it_is_discarded() {
+    let shop = shop_that_ignores();
+    for (number, (work, named)) in [
+        ("echo rows > results.csv", "results.csv"),
+        ("echo rows > 'web/my results.csv'; echo two > a", "web/my results.csv"),
+        (
+            "mkdir -p out/run build; echo rows | tee out/run/r.csv build/r.csv",
+            "build/r.csv, out/run/r.csv",
+        ),
+        ("mkdir runs; seq 20 | split -l 1 - runs/", "runs/"),
+        ("echo rows > gen/results.csv", "gen/results.csv"),
+        ("echo rows >> local.db", "local.db"),
+        ("echo rows > lib/results.csv", "lib"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let name = format!("w{number}");
+        let worker = shop.work(&name, work);
+        assert_eq!(worker.observed("outside"), named, "{work}");
+
+        shop.ok(&format!("merge {name}"));
+        shop.refuses(&format!("clean {name}"), &format!("no branch holds the changes to {named};"));
+        shop.refuses(&format!("expire {name}"), "does not have all its work");
+        shop.sh(&format!("test -d {}", worker.folder()));
+        shop.ok(&format!("clean {name} --force"));
+        shop.sh(&format!("test ! -e {}", worker.folder()));
+    }
+
+    let worker = shop.work("late", "true");
+    shop.sh(&format!("echo mine > {}/notes.txt", worker.folder()));
+    shop.refuses("clean late", "no branch holds the changes to notes.txt;");
+}
+
+#[test]
+fn caches_copies_and_the_setups_output_do_not_keep_the_worktree() {
+    let shop = shop_that_ignores();
+    shop.sh("echo secret > .env; echo .env > .worktreeinclude");
+    let work = "for file in node_modules/pad/index.js web/__pycache__/a.pyc web/dist/app.js .pytest_cache/v/x
+        do mkdir -p $(dirname $file); echo made > $file; done
+        mkdir -p tool lib/__pycache__; echo made | tee tool/CACHEDIR.TAG tool/data .DS_Store main.o lib/__pycache__/x
+        touch empty; ln -s ~ link; cat .env local.db";
+
+    for removal in ["clean", "expire"] {
+        let worker = shop.work(removal, work);
+        assert_eq!(worker.observed("outside"), "");
+        shop.ok(&format!("{removal} {removal}"));
+        shop.sh(&format!("test ! -e {}", worker.folder()));
+    }
+}
+
 #[test]
 fn a_branch_that_the_person_made_during_the_run_is_neither_moved_nor_deleted() {
     for make in [

@@ -66,7 +66,7 @@ impl CodeChange {
 
     /// Returns the first 4 MiB of its commit's patch.
     pub fn patch(&self, repository: &Repository) -> Result<String, PlaceError> {
-        read_patch(repository, self.commit.as_ref(), &[])
+        read_patch(repository, self.commit.as_ref(), &[], &[])
     }
 }
 

@@ -91,6 +91,7 @@ pub(crate) fn read_patch(
     repository: &Repository,
     commit: Option<&CommitSummary>,
     paths: &[&str],
+    flags: &[&str],
 ) -> Result<String, PlaceError> {
     let mut command = match commit {
         Some(commit) if commit.is_cut_off(repository) => return Ok(String::new()),
@@ -102,7 +103,7 @@ pub(crate) fn read_patch(
     if !paths.is_empty() {
         command.arg("--text");
     }
-    command.args(PATCH_FLAGS).arg("--").args(paths);
+    command.args(PATCH_FLAGS).args(flags).arg("--").args(paths);
     Ok(repository.read_start(command, MAX_TEXT_BYTES)?)
 }
 
@@ -138,7 +139,25 @@ impl CommitDiff {
         commit: Option<&CommitSummary>,
         path: Option<&str>,
     ) -> Self {
-        let patch = read_patch(repository, commit, &[]).ok();
+        Self::read_with(repository, commit, path, &[])
+    }
+
+    /// Does the same, and counts a line as kept if only its white space has changed.
+    pub(crate) fn read_ignoring_space(
+        repository: &Repository,
+        commit: Option<&CommitSummary>,
+        path: &str,
+    ) -> Self {
+        Self::read_with(repository, commit, Some(path), &["-w"])
+    }
+
+    fn read_with(
+        repository: &Repository,
+        commit: Option<&CommitSummary>,
+        path: Option<&str>,
+        flags: &[&str],
+    ) -> Self {
+        let patch = read_patch(repository, commit, &[], flags).ok();
         let files = FileDiff::parse_all(patch.as_deref().unwrap_or_default());
         let mut diff = Self { files, is_partial: patch.is_none() };
 
@@ -150,7 +169,7 @@ impl CommitDiff {
         if let Some(path) = path
             && diff.file(path).is_none()
             && (is_cut || patch.is_some_and(|patch| patch.contains("\nBinary files ")))
-            && let Ok(patch) = read_patch(repository, commit, &[path])
+            && let Ok(patch) = read_patch(repository, commit, &[path], flags)
         {
             diff.files.extend(FileDiff::parse_all(&patch));
         }

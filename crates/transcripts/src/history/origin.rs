@@ -73,6 +73,7 @@ impl<'a> RemovedLines<'a> {
                 // A formatter mostly changes lines one for one, and that needs no search.
                 let text = added.line(index);
                 if let Some(old) = removed.get(index)
+                    && !text.is_empty()
                     && without_layout(&old.text) == text
                 {
                     add(file, old.old_number);

@@ -22,7 +22,8 @@ pub(super) fn find(
     let mut changes = Vec::new();
     let mut committed = range.clone();
     if file.commit.is_none()
-        && let Some(diff) = FileDiff::parse_all(&read_patch(repository, None, &[&file.path])?).pop()
+        && let Some(diff) =
+            FileDiff::parse_all(&read_patch(repository, None, &[&file.path], &[])?).pop()
     {
         if let Some(lines) =
             ChangedLines::removed_in(&diff, &LineRange { first: range.first + 1, ..range.clone() })

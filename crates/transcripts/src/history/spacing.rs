@@ -7,7 +7,7 @@
 use std::path::Path;
 
 /// What must stay the same, besides a line's words and strings, for a commit to have only moved or reformatted it.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum LineSpacing {
     /// Nothing, because brackets or keywords give the structure.
     Free,

@@ -96,6 +96,24 @@ fn white_space_counts_in_strings_and_wherever_it_has_a_meaning() {
 }
 
 #[test]
+fn white_space_that_is_changed_back_has_the_newer_commit_also_behind_a_formatter() {
+    let computer = ComputerFixture::new();
+    for (text, subject) in [
+        ("for row in rows:\n  check(row)\n  save(row)\n", "Write"),
+        ("for row in rows:\n  check(row)\nsave(row)\n", "Break"),
+        ("for row in rows:\n  check(row)\n  save(row)\n", "Fix"),
+        ("for row in rows:\n    check(row)\n    save(row)\n", "Indent"),
+        ("for row in rows:\n\tcheck(row)\n\tsave( row )\n", "Format"),
+    ] {
+        computer.commit_file("a.py", text, subject);
+    }
+    computer.git("mv a.py b.py");
+    computer.commit("Rename");
+    assert_eq!(computer.subjects("b.py:2"), ["Write"]);
+    assert_eq!(computer.subjects("b.py:3"), ["Fix"]);
+}
+
+#[test]
 fn a_change_of_quotes_is_passed_in_any_file_and_a_change_of_letters_in_none() {
     let table = "  'enabled',\n".repeat(6_000);
     for (attributes, old, new, expected) in [

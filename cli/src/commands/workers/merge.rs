@@ -134,7 +134,9 @@ impl MergeArgs {
             .rebase
             .as_ref()
             .map(|command| format!("`{}` gives you its files, and ", one_line(command, 400)));
-        let removal_hint = if merged.outside.is_empty() {
+        let is_removable = merged.outside.is_empty()
+            || worktree.changes_outside_branch().is_ok_and(|names| names.is_empty());
+        let removal_hint = if is_removable {
             format!("`messaging workers clean {name}` removes its worktree and branch.")
         } else {
             let folder = one_line(&worktree.path().to_string_lossy(), 4_096);

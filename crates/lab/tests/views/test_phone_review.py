@@ -167,6 +167,30 @@ def test_the_page_merges_and_discards_only_what_it_showed_whole(bob):
     assert not work.exists() and not (bob.work / "new").exists()
 
 
+def test_the_page_merges_no_credential_and_keeps_an_ignored_result(bob):
+    bob.cli("web", "start")
+    token = new_token(bob)
+    sh(bob, "echo '*.csv' >> .git/info/exclude")
+
+    def act(action):
+        return json.loads(post("act", {"action": action, "text": "", "key": "k"}, token)[1])
+
+    def review(name, script):
+        bob.cli("spawn", "--worktree", "--name", name, "--", "sh", "-c", script)
+        task = bob.cli("workers", "wait", name)["workers"][0]["task"]
+        return json.loads(post("state", {"open": {"review": task}}, token)[1])["detail"]
+
+    shown = review("leak", "printf 'ghp_%s%s' aB3dE5fG7hJ9kL1mN2 pQ4rS6tU8vW0xY2zA4 > leak")
+    assert "credential to leak. Merge it in a terminal" in act(shown["verdicts"][-1]["action"])["error"]
+    assert not (bob.work / "leak").exists()
+
+    shown = review("w", "echo 1 > new; echo rows > results.csv")
+    work = folder(bob, "w")
+    assert "results.csv" in shown["head"]["warnings"][0]
+    assert "The worktree was kept" in act(act(shown["verdicts"][-1]["action"])["ask"]["action"])["done"]
+    assert (bob.work / "new").exists() and (work / "results.csv").read_text() == "rows\n"
+
+
 def test_a_failed_command_is_shown_as_failed_and_as_printed_and_is_not_asked_to_resolve(bob):
     bob.cli("web", "start")
     token = new_token(bob)

@@ -12,6 +12,7 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::scalars::SessionKey;
 use messaging_worker::{
     WorkDiff, WorkerAwaitingReview, WorkerChangesRevision, WorkerRunRecord, WorkerStage,
+    abbreviate_list,
 };
 use serde::{Deserialize, Serialize};
 
@@ -187,15 +188,17 @@ async fn next_buttons(
 fn warnings(
     WorkerRunRecord { worker, observed, .. }: &WorkerRunRecord,
 ) -> impl Iterator<Item = String> {
+    let outside: Vec<_> = observed.outside.items.iter().map(|name| name.as_str()).collect();
+    let outside = format!(
+        "These changes are not on the branch, so they are neither shown nor merged: {}.",
+        abbreviate_list(&outside)
+    );
     let candidate_warnings = [
         (worker.result.as_ref().is_some_and(|result| result.cut), "The report is cut."),
-        (
-            observed.outside.total > 0,
-            "Some changes could not be committed. They are neither shown nor merged.",
-        ),
+        (observed.outside.total > 0, &outside),
         (observed.error.is_some(), "Git failed when the worker ended, so work may be missing."),
     ];
-    candidate_warnings.into_iter().filter(|(applies, _)| *applies).map(|(_, text)| text.to_owned())
+    candidate_warnings.map(|(applies, text)| applies.then(|| text.to_owned())).into_iter().flatten()
 }
 
 fn button(

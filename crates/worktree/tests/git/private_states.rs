@@ -171,7 +171,8 @@ fn an_exact_copy_is_found_at_any_size_unless_it_is_public() {
         r#"for size in small -medium huge windows; do cp "$SHOP/$size.dump" ./$size.sql; done
         cp "$SHOP/windows.dump" raw; git add .; git commit -qm data; rm raw"#,
     );
-    shop.refuses("push leak", "files, in -medium.sql, huge.sql, raw, small.sql, windows.sql.");
+    shop.refuses("push leak", "files, in -medium.sql, raw, small.sql, windows.sql.");
+    shop.refuses("push leak", "over 10 MB: huge.sql.");
 
     shop.work(
         "lfs",

@@ -4,10 +4,15 @@
 //! Findings are warnings, because a broken harness does not mean that the device is broken. Only a
 //! harness that drops the person's rules over our hooks is a failure.
 
+mod history;
+
 use std::path::{Path, PathBuf};
 
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
-use messaging_harness::setup::{HooksDisabledReason, InstalledHarnessSetup, SetupEditedFiles};
+use messaging_harness::setup::{
+    HooksDisabledReason, InstalledHarnessSetup, ProjectSetupPart, RejectedClaudeSettings,
+    SetupEditedFiles,
+};
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::version::HarnessVersion;
 use messaging_ipc::current::call;
@@ -21,6 +26,7 @@ use crate::harness_setup::{
     old_version_warning, on_path, untested_version_warning, user_settings_dirs,
 };
 use crate::health::{DoctorCheck, DoctorCheckStatus};
+use crate::history_retention::describe_rejection;
 use crate::render;
 use crate::render::path::display_path;
 
@@ -67,13 +73,17 @@ pub(super) async fn check_all_harnesses(
                 Ok(None) => {}
                 Ok(Some(installed)) => {
                     let version = detect_harness_version(context, harness).await;
-                    checks.extend(check_target.check_installed_setup(
-                        context,
-                        &installed,
-                        version,
-                        &places,
-                        &current_dir,
-                    ));
+                    checks.extend(
+                        check_target
+                            .check_installed_setup(
+                                context,
+                                &installed,
+                                version,
+                                &places,
+                                &current_dir,
+                            )
+                            .await,
+                    );
                     has_form_hooks |= installed.wakes && !installed.lacks_form_hooks;
                     if installed.wakes {
                         wake_setups.push(scope);
@@ -90,6 +100,8 @@ pub(super) async fn check_all_harnesses(
                 .map(|words| DoctorCheck::ok(harness.name(), words)),
         );
     }
+    let history_checks = history::check_history(context, &places, &checks).await;
+    checks.extend(history_checks);
     checks
 }
 
@@ -215,7 +227,7 @@ impl HarnessCheckTarget<'_> {
         Ok(installed)
     }
 
-    fn check_installed_setup(
+    async fn check_installed_setup(
         &self,
         context: &CliContext,
         installed: &InstalledHarnessSetup,
@@ -321,6 +333,8 @@ impl HarnessCheckTarget<'_> {
                 installed.hooks_disabled_reason(self.harness, self.scope, places, here)
         {
             checks.push(self.disabled_hooks_check(blocked));
+        } else if self.harness == Harness::ClaudeCode {
+            checks.extend(self.check_claude_accepts(context, &installed.hooks_file).await);
         }
 
         let untested = untested_version_warning(self.harness, version);
@@ -350,8 +364,19 @@ impl HarnessCheckTarget<'_> {
         checks
     }
 
+    async fn check_claude_accepts(&self, context: &CliContext, file: &Path) -> Option<DoctorCheck> {
+        let rejected =
+            RejectedClaudeSettings::find(file, context.environment.path.as_deref()).await?;
+        let (message, next) = describe_rejection(&rejected);
+        Some(self.warn("settings_invalid", &message, next))
+    }
+
     fn disabled_hooks_check(&self, blocked: HooksDisabledReason) -> DoctorCheck {
         let title = self.harness.title();
+        let part_name = |part| match part {
+            ProjectSetupPart::Hooks => "hooks",
+            ProjectSetupPart::Server => "MCP server",
+        };
         match blocked {
             HooksDisabledReason::Off(setting, path) => {
                 let remedy = format!("change {setting} in {}.", display_path(&path));
@@ -390,6 +415,19 @@ impl HarnessCheckTarget<'_> {
                     display_path(&folder)
                 ),
                 format!("start {title} in that folder and trust it."),
+            ),
+            HooksDisabledReason::Unapproved(part) => self.warn(
+                "hooks_untrusted",
+                &format!("{title} waits for your approval of the project's {}", part_name(part)),
+                format!("start {title} in that folder, and approve when it asks."),
+            ),
+            HooksDisabledReason::Rejected(part, path) => self.warn(
+                "hooks_untrusted",
+                &format!("you have rejected the project's {} in {title}", part_name(part)),
+                format!(
+                    "remove the project's entry from {}, so that {title} asks again.",
+                    display_path(&path)
+                ),
             ),
         }
     }

@@ -255,7 +255,7 @@ impl RawHookInput {
             HookEventTag::FormAnswer => HookEventKind::FormAnswer(form::PageAnswer::decode(
                 &serde_json::from_slice(input).ok()?,
             )?),
-            HookEventTag::FormTrigger | HookEventTag::Retired => return None,
+            HookEventTag::FormTrigger => return None,
         })
     }
 }

@@ -4,10 +4,11 @@
 //!
 //! `jsonc`, `edit` and `toml` edit a text while preserving the rest. `formats` edits each file format,
 //! and `hooks`, `options`, `hidden_home` and `generated` provide the content. `plan` computes the changes, `diff`
-//! shows them, and `files` writes and undoes them. `installed`, `recorded_options`, `trust` and `managed` read a setup back for
-//! `messaging doctor`.
+//! shows them, and `files` writes and undoes them. `installed`, `recorded_options`, `trust`, `managed`, `qwen_trust` and
+//! `claude_validation` read a setup back for `messaging doctor`.
 
 mod accounts;
+mod claude_validation;
 mod diff;
 pub mod edit;
 mod files;
@@ -20,12 +21,14 @@ pub(crate) mod jsonc;
 mod managed;
 mod options;
 mod plan;
+mod qwen_trust;
 mod recorded_options;
 pub mod retention;
 mod toml;
 mod trust;
 
 pub use accounts::OtherAccount;
+pub use claude_validation::RejectedClaudeSettings;
 pub use edit::SettingsEditError;
 pub use files::{SettingsBackup, SettingsFileError, sha256};
 pub use formats::{DesiredSetup, SupportedSetupOptions};
@@ -33,7 +36,7 @@ pub use installed::InstalledHarnessSetup;
 pub(crate) use managed::with_drop_ins;
 pub use plan::{HarnessSetupPlan, SetupError, SetupFileAction, SetupFileChange};
 pub use recorded_options::{RecordedSetupOptions, SetupEditedFiles};
-pub use trust::HooksDisabledReason;
+pub use trust::{HooksDisabledReason, ProjectSetupPart};
 pub(crate) use trust::{get, read_or_empty};
 
 /// Returns the description of a file problem, and the next step.

@@ -264,6 +264,8 @@ pub struct HarnessHookSpec {
     /// When the window shows a permission prompt, relative to a hook that is waiting for the
     /// answer.
     pub(crate) dialog: Dialog,
+    /// The longest time that a hook may wait for the person's answer, or for workers.
+    pub(crate) max_wait_seconds: u32,
     /// Checks whether the window is showing a permission prompt, for harnesses that expose this.
     pub(crate) shows_dialog: Option<fn(&LoadedSessionFile) -> Option<bool>>,
     /// An allowed command may run outside its sandbox, and the prompt does not say so.
@@ -345,6 +347,7 @@ impl HarnessHookSpec {
         prompted_tool: None,
         question_for: |_| None,
         dialog: Dialog::Meanwhile,
+        max_wait_seconds: MOST_WAIT_SECONDS,
         shows_dialog: None,
         allows_escape: false,
         hold_bytes: note::long::BYTES,
@@ -429,8 +432,6 @@ pub enum HookEventTag {
     FormAnswer,
     /// The form's trigger file has changed. The harness calls our server, and not our hook.
     FormTrigger,
-    /// Only earlier versions had a hook here, which `setup` removes.
-    Retired,
 }
 
 /// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.

@@ -500,7 +500,7 @@ class Pi(Harness):
 
 
 class Qwen(Harness):
-    name, package, version, program = "qwen", "@qwen-code/qwen-code", "0.24.4", ".bin/qwen"
+    name, package, version, program = "qwen", "@qwen-code/qwen-code", "0.35.1", ".bin/qwen"
     oldest = "0.24.0"
     ready, unattended, node = "Type your message", ("--yolo",), "nodejs=22"
     question = "Yes, allow once"
@@ -510,7 +510,9 @@ class Qwen(Harness):
         self.env |= {"OPENAI_BASE_URL": f"{self.model.url}/v1", "OPENAI_API_KEY": KEY, "OPENAI_MODEL": "model"}
         # Its suggestions and its memory agent are offered tools too.
         self.model.is_aside = lambda turn: (
-            not turn.tools or "[SUGGESTION MODE" in turn.new or "memory extraction" in turn.text
+            not turn.tools
+            or "[SUGGESTION MODE" in turn.new
+            or any(words in turn.text for words in ("memory extraction", "incremental-memory-extractor"))
         )
         self.settings = self.home / ".qwen/settings.json"
         merge(

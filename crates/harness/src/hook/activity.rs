@@ -247,12 +247,13 @@ impl HookHandler<'_> {
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_fully_showable = real_paths.is_some() && is_showable(&call.input);
+        let wait_ms = u64::from(self.harness.row().hooks.max_wait_seconds) * 1_000;
         let mut approval_request = latest::AskApproval::from(AskApproval {
             key: session_file.record.key.clone(),
             tool: call.tool.clone(),
             input: if is_fully_showable { call.input.clone() } else { Value::Null },
             folder: Str::cut(&folder.to_string_lossy())?,
-            deadline: clock::wall().plus(u64::from(MOST_WAIT_SECONDS) * 1_000),
+            deadline: clock::wall().plus(wait_ms),
             detail: call.detail(),
             digest: if self.event.names_call { call.digest() } else { None },
             dialog: if self.has_no_window(session_file) {

@@ -1,7 +1,7 @@
 //! Handles the events of a turn: updates its state, reports to the daemon, and shows the agent its news.
 //! Spec: §11 "After-tool delivery"
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
@@ -36,7 +36,8 @@ impl HookHandler<'_> {
         print: HookPrintFn<'_>,
         rng: &mut impl Random,
     ) {
-        let wait_until = Instant::now() + self.options.wait_workers;
+        let max_wait = Duration::from_secs(self.harness.row().hooks.max_wait_seconds.into());
+        let wait_until = Instant::now() + self.options.wait_workers.min(max_wait);
         let connect_deadline =
             Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
         let daemon = Blocking::connect(self.place, Socket::Agent, connect_deadline);

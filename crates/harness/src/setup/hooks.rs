@@ -146,8 +146,7 @@ fn build_entries(
     want: &DesiredSetup,
     grouped: bool,
 ) -> Vec<Value> {
-    let is_unwanted_form = event.serves_form() && !(want.wake && want.hook.is_some());
-    if is_unwanted_form || event.kind == HookEventTag::Retired {
+    if event.serves_form() && !(want.wake && want.hook.is_some()) {
         return Vec::new();
     }
     if event.kind == HookEventTag::FormTrigger {

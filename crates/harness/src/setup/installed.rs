@@ -54,7 +54,7 @@ pub struct InstalledHarnessSetup {
     /// Whether Claude Code has our tools from both its plugin and `messaging setup`.
     pub is_doubled: bool,
     /// The file with the hooks.
-    pub(super) hooks_file: PathBuf,
+    pub hooks_file: PathBuf,
     /// The hooks, each with its event.
     pub(super) hooks: Vec<(&'static str, InstalledHookEntry)>,
 }
@@ -198,10 +198,6 @@ impl InstalledHarnessSetup {
         let mut lacks_event = false;
         for event in harness.row().hooks.events {
             let installed_hooks = hooks::find(text, harness, event)?;
-            if event.kind == HookEventTag::Retired {
-                self.is_outdated |= !installed_hooks.is_empty();
-                continue;
-            }
             if event.serves_form() {
                 self.lacks_form_hooks |= installed_hooks.is_empty();
                 continue;

@@ -79,10 +79,14 @@ fn codex_blocking_setting(text: &str) -> Option<&'static str> {
     doc.get("mcp_servers")?.get(NAME).is_none().then_some("mcp_servers")
 }
 
-/// Lists a file, and those in the folder beside it that has its name with `.d`.
+/// Lists a file, and those in the folder beside it that has its name with `.d`. A later file
+/// overrides an earlier one.
 pub(crate) fn with_drop_ins(main: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(main.with_extension("d")).into_iter().flatten().flatten();
-    let drop_in_paths =
-        entries.map(|entry| entry.path()).filter(|path| path.extension() == main.extension());
+    let mut drop_in_paths: Vec<_> = entries
+        .map(|entry| entry.path())
+        .filter(|path| path.extension() == main.extension())
+        .collect();
+    drop_in_paths.sort();
     [main.to_owned()].into_iter().chain(drop_in_paths).collect()
 }

@@ -3,23 +3,30 @@
 //!
 //! Nothing here lowers it, and no undo data is kept, because a lower number makes Claude Code delete conversations.
 
+use std::collections::BTreeSet;
 use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
 use super::plan::SetupError;
+use super::trust::rejected_line;
 use super::{SettingsFileError, edit, files, get, read_or_empty, with_drop_ins};
-use crate::settings::UserSettingsDirs;
+use crate::settings::{SettingsFileFormat, SetupScope, UserSettingsDirs};
 use crate::table::Harness;
 
-const SETTING: &str = "cleanupPeriodDays";
+pub(super) const SETTING: &str = "cleanupPeriodDays";
 /// Claude Code's own number of days.
 pub const DEFAULT_DAYS: u64 = 30;
 /// The number of days that we offer.
 pub const KEPT_DAYS: u64 = 365;
 /// How deep a subagent's transcript lies below `projects`.
 const MAX_DEPTH: usize = 6;
+/// The highest number that Claude Code accepts, which is JavaScript's highest safe integer.
+const MAX_DAYS: u64 = (1 << 53) - 1;
+/// How much of a transcript is searched for its folder.
+const TRANSCRIPT_START_BYTES: u64 = 1 << 20;
 
 /// How long Claude Code keeps one account's conversations.
 #[derive(Debug)]
@@ -38,10 +45,35 @@ pub enum RetentionRule {
     Default,
     /// The person has set this many days.
     Days(u64),
-    /// The person's setting is no number, so a change might lower what they meant.
+    /// Claude Code rejects the person's value, such as 0. A change might lower what they meant.
     Invalid,
-    /// An administrator's file has the setting, and overrides the person's.
-    Managed(PathBuf),
+    /// An administrator's file overrides the person's and every project's.
+    Managed(RetentionOverride),
+}
+
+/// A period in a file that overrides the person's.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RetentionOverride {
+    /// The period.
+    pub days: u64,
+    /// The settings file.
+    pub file: PathBuf,
+}
+
+impl RetentionOverride {
+    fn read(file: PathBuf) -> Option<Self> {
+        let text = read_or_empty(&file);
+        let days = valid_days(&get(&text, &[SETTING]))?;
+        rejected_line(SettingsFileFormat::Claude, &text).is_none().then_some(Self { days, file })
+    }
+
+    /// Returns the period that applies while Claude Code runs in `folder`, if the project sets one.
+    fn of_project(folder: &Path) -> Option<Self> {
+        const LOCAL: &str = ".claude/settings.local.json";
+        let repository = folder.ancestors().find(|above| above.join(".git").exists());
+        let files = [folder.join(LOCAL), folder.join(".claude/settings.json")];
+        repository.map(|top| top.join(LOCAL)).into_iter().chain(files).find_map(Self::read)
+    }
 }
 
 impl ClaudeRetention {
@@ -53,16 +85,13 @@ impl ClaudeRetention {
         let value = edit::get(text.as_deref().unwrap_or_default(), &[SETTING]);
         let value = value.map_err(|problem| SetupError::Text(file.clone(), problem))?;
 
-        let mut managed_files =
+        let managed_files =
             row.managed.into_iter().flat_map(|managed| with_drop_ins(&managed.path(places)));
-        let rule = match (
-            managed_files.find(|path| !get(&read_or_empty(path), &[SETTING]).is_null()),
-            value,
-        ) {
-            (Some(path), _) => RetentionRule::Managed(path),
-            (None, None | Some(Value::Null)) => RetentionRule::Default,
+        let rule = match (managed_files.rev().find_map(RetentionOverride::read), value) {
+            (Some(managed), _) => RetentionRule::Managed(managed),
+            (None, None) => RetentionRule::Default,
             (None, Some(value)) => {
-                whole_days(&value).map_or(RetentionRule::Invalid, RetentionRule::Days)
+                valid_days(&value).map_or(RetentionRule::Invalid, RetentionRule::Days)
             }
         };
         Ok(Self { file, rule, text })
@@ -76,6 +105,37 @@ impl ClaudeRetention {
             RetentionRule::Days(days) if days < KEPT_DAYS => Some(days),
             _ => None,
         }
+    }
+
+    /// Lists the projects' periods that are shorter than the person's, the shortest first. While
+    /// Claude Code runs in such a project, it applies that period to the conversations of all projects.
+    #[must_use]
+    pub fn shorter_project_periods(
+        &self,
+        places: &UserSettingsDirs,
+        here: &Path,
+    ) -> BTreeSet<RetentionOverride> {
+        let own_days = match self.rule {
+            RetentionRule::Default | RetentionRule::Invalid => DEFAULT_DAYS,
+            RetentionRule::Days(days) => days,
+            RetentionRule::Managed(_) => return BTreeSet::new(),
+        };
+
+        let mut folders = BTreeSet::from([here.to_owned()]);
+        // `.claude.json` lists the folders of windows, even once their transcripts are deleted.
+        for target in (Harness::ClaudeCode.row().targets)(places, &SetupScope::User) {
+            if let Value::Object(projects) = get(&read_or_empty(&target.path), &["projects"]) {
+                folders.extend(projects.keys().map(PathBuf::from));
+            }
+        }
+        // Only its transcript names the folder of a headless run.
+        let transcript_folders = list_folder(&self.file.with_file_name("projects"));
+        folders.extend(transcript_folders.filter_map(|folder| {
+            list_folder(&folder.path()).find_map(|entry| working_folder(&entry.path()))
+        }));
+
+        let periods = folders.iter().filter_map(|folder| RetentionOverride::of_project(folder));
+        periods.filter(|period| period.days < own_days).collect()
     }
 
     /// Returns the size of the saved conversations.
@@ -103,10 +163,25 @@ impl ClaudeRetention {
     }
 }
 
-/// Also reads a number such as `1e5` or `90.0`.
-fn whole_days(value: &Value) -> Option<u64> {
-    let days = value.as_f64().filter(|days| *days >= 0.0)?;
-    Some(format!("{:.0}", days.floor()).parse().unwrap_or(u64::MAX))
+/// Returns a period that Claude Code accepts: a whole number from 1, also written as `1e5` or `90.0`.
+pub(super) fn valid_days(value: &Value) -> Option<u64> {
+    let days = value.as_f64()?.to_string().parse().ok()?;
+    (1..=MAX_DAYS).contains(&days).then_some(days)
+}
+
+/// Returns the folder in which a conversation began.
+fn working_folder(transcript: &Path) -> Option<PathBuf> {
+    if transcript.extension()? != "jsonl" {
+        return None;
+    }
+    let start = BufReader::new(fs::File::open(transcript).ok()?.take(TRANSCRIPT_START_BYTES));
+    start.lines().map_while(Result::ok).find_map(|line| {
+        serde_json::from_str::<Value>(&line).ok()?.get("cwd")?.as_str().map(PathBuf::from)
+    })
+}
+
+fn list_folder(folder: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
+    fs::read_dir(folder).into_iter().flatten().flatten()
 }
 
 fn transcript_bytes(folder: &Path, depth: usize) -> u64 {
@@ -117,7 +192,7 @@ fn transcript_bytes(folder: &Path, depth: usize) -> u64 {
         Ok(found) if entry.path().extension().is_some_and(|end| end == "jsonl") => found.len(),
         _ => 0,
     };
-    fs::read_dir(folder).into_iter().flatten().flatten().map(size).sum()
+    list_folder(folder).map(size).sum()
 }
 
 #[cfg(test)]
@@ -126,9 +201,10 @@ mod tests {
 
     #[test]
     fn the_period_is_never_lowered_and_nothing_else_changes() {
-        let shorter = ["0", "1", "30", "90.0", "364", "null"].map(|value| (value, true));
-        let kept = ["365", "366", "1e5", "36500.5", "1e300", "\"99999\"", "-1", "true", "[]"]
-            .map(|value| (value, false));
+        let shorter = ["1", "30", "90.0", "364"].map(|value| (value, true));
+        let kept =
+            ["365", "366", "1e5", "0", "null", "1.5", "1e300", "\"99999\"", "-1", "true", "[]"]
+                .map(|value| (value, false));
         for (value, is_raised) in shorter.into_iter().chain(kept) {
             for (start, end) in [("", "\n"), ("\u{feff}", "\r\n")] {
                 let home = tempfile::tempdir().unwrap();

@@ -32,6 +32,19 @@ pub enum HooksDisabledReason {
     Hooks,
     /// The harness does not trust this folder.
     Folder(PathBuf),
+    /// The person has not approved this part of a project's setup as it is now.
+    Unapproved(ProjectSetupPart),
+    /// The person has rejected this part of a project's setup, which this file records.
+    Rejected(ProjectSetupPart, PathBuf),
+}
+
+/// What Qwen Code asks about before it runs a project's setup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ProjectSetupPart {
+    /// All the hooks of the project.
+    Hooks,
+    /// Our MCP server.
+    Server,
 }
 
 impl InstalledHarnessSetup {
@@ -94,6 +107,9 @@ impl InstalledHarnessSetup {
         }
         match form {
             SettingsFileFormat::Codex => self.check_codex_trust(&user.parse().ok()?, scope),
+            _ if harness == Harness::Qwen => {
+                self.check_qwen_trust(&user_path, scope, places, folder)
+            }
             SettingsFileFormat::Gemini => {
                 let checks_folder_trust =
                     get(&user, &["security", "folderTrust", "enabled"]) != json!(false);
@@ -186,7 +202,7 @@ impl InstalledHarnessSetup {
 }
 
 /// Returns a line that we can parse and the harness cannot. Only Claude Code rejects comments.
-fn rejected_line(form: SettingsFileFormat, text: &str) -> Option<usize> {
+pub(super) fn rejected_line(form: SettingsFileFormat, text: &str) -> Option<usize> {
     let Some(comma_offset) = jsonc::parse(text).ok()??.trailing_comma() else {
         let error = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}')).err()?;
         return (form == SettingsFileFormat::Claude).then(|| error.line());
@@ -256,7 +272,7 @@ fn gemini_trusts(rules: &Value, folder: &Path) -> bool {
         .is_some_and(|(_, level)| *level != "DO_NOT_TRUST")
 }
 
-fn canonical_path(path: &Path) -> PathBuf {
+pub(super) fn canonical_path(path: &Path) -> PathBuf {
     messaging_runtime::files::real(path).unwrap_or_else(|_| path.to_owned())
 }
 

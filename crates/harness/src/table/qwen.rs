@@ -49,7 +49,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
     versions: Some(SupportedHarnessVersions {
         package: "@qwen-code/qwen-code",
         oldest: HarnessVersion(0, 24, 0),
-        tested: HarnessVersion(0, 24, 4),
+        tested: HarnessVersion(0, 35, 1),
     }),
     targets: settings_files,
     project_settings: &[".qwen/", ".mcp.json", ".env"],
@@ -63,7 +63,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
                 .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5_000),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5_000),
-            HookEventSpec::new("PostToolBatch", HookEventTag::Retired, 0),
+            // The last event before the request that carries the tools' results.
+            HookEventSpec::new("PostToolBatch", HookEventTag::BeforeModel, 5_000),
             HookEventSpec::new("Stop", HookEventTag::Stop, STOP_SECONDS * 1_000),
             HookEventSpec::new("StopFailure", HookEventTag::Interrupt, 5_000),
             HookEventSpec::new("Notification", HookEventTag::Interrupt, 5_000).with_matcher(IDLE),
@@ -78,6 +79,9 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ask: Some(super::ask_before_tool),
         prompts_first: true,
         dialog: Dialog::Afterwards,
+        // Qwen Code stops listening after 60 seconds, whatever the hook's own time limit, and
+        // leaves the hook running.
+        max_wait_seconds: 55,
         edit_tools: &["write_file", "edit"],
         shell_tools: &["run_shell_command"],
         // Qwen Code ends a turn that hooks have continued eight times in a row.
@@ -151,8 +155,8 @@ fn deny_settings_arguments(run: &mut WorkerLaunchContext<'_>) -> Result<Vec<Stri
     Ok(patterns.iter().map(|pattern| format!("--exclude-tools=Edit(./{pattern})")).collect())
 }
 
-/// Marks the empty prompt that precedes each later request of a turn, and the prompts that need
-/// more than yes or no.
+/// Marks the empty prompt that version 0.24 sends before each later request of a turn, and the
+/// prompts that need more than yes or no.
 fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     #[derive(Deserialize)]
     struct QwenNotification {

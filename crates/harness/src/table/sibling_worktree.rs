@@ -58,7 +58,7 @@ pub(super) fn read_trust_rules(file: &Path) -> Map<String, Value> {
 }
 
 /// Reads `trustedFolders.json` in a settings folder, or the file that a variable names.
-pub(super) fn trusted_folders(variable: &str, folder: &Path) -> Map<String, Value> {
+pub(crate) fn trusted_folders(variable: &str, folder: &Path) -> Map<String, Value> {
     let path_override = std::env::var_os(variable).filter(|value| !value.is_empty());
     read_trust_rules(
         &path_override.map_or_else(|| folder.join("trustedFolders.json"), PathBuf::from),
@@ -66,7 +66,7 @@ pub(super) fn trusted_folders(variable: &str, folder: &Path) -> Map<String, Valu
 }
 
 /// Whether the nearest rule above a folder trusts it. Distrust wins a tie.
-pub(super) fn is_trusted(rules: &Map<String, Value>, folder: &Path) -> Option<bool> {
+pub(crate) fn is_trusted(rules: &Map<String, Value>, folder: &Path) -> Option<bool> {
     let matching_rules = rules.iter().filter_map(|(path, level)| {
         let path = Path::new(path);
         let (path, trusts) = match level.as_str() {

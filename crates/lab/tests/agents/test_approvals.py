@@ -297,6 +297,25 @@ def test_a_prompt_is_listed_and_only_qwens_is_answered_from_outside(lab, kind):
         assert REASON in agent.model.next().new and ran(lab) == ["f-once"]
 
 
+@kinds(Qwen)
+@pytest.mark.long
+def test_allow_names_the_window_once_qwen_asks_there(lab, kind):
+    bob = lab.bob
+    agent, window, turn = in_window(lab, kind)
+    bob.cli("away", "on")
+    turn.start(touch(agent, "f-late"))
+    (prompt,) = prompts(bob)
+    assert prompt["canAllow"] and window.shows(agent.question, 90)
+
+    for command in (["allow"], ["allow", prompt["id"]], ["deny", prompt["id"]]):
+        refused = bob.run(*command, "--yes")
+        assert refused.returncode and "agent's window" in refused.stderr and not refused.stdout, refused
+    assert ran(lab) == []
+    window.keys("Enter")
+    agent.model.next()
+    assert ran(lab) == ["f-late"] and prompts(bob, 0) == []
+
+
 @kinds(ClaudeCode, OpenCode)
 @pytest.mark.also("opencode")
 def test_a_prompt_shows_the_exact_command_its_folder_and_the_real_path(lab, kind):

@@ -8,7 +8,7 @@ import pytest
 
 from support.agents import can_wake, init, install, open_window, problems
 from support.harnesses import HARNESSES, OPENCODE_2, TOO_OLD, ClaudeCode, Codex, Gemini, OpenCode, Qwen
-from support.lab import CHECKOUT, Person, Terminal
+from support.lab import CHECKOUT, Person, Terminal, merge
 from support.players import PORT, Plain
 
 DOCS = CHECKOUT / "docs"
@@ -132,6 +132,35 @@ def test_init_is_not_ready_with_a_trailing_comma(lab):
     agent.settings.write_text('{"permissions": {"defaultMode": "default",}}')
     ran = lab.bob.run("init", "--yes")
     assert ran.returncode == 1 and "trailing comma" in ran.stdout and not has_hooks(agent)
+
+
+@pytest.mark.parametrize(
+    ("settings", "cause"),
+    [
+        ({"cleanupPeriodDays": 0}, "cleanupPeriodDays is 0"),
+        ({"statusLine": {"type": "command"}}, "statusLine.command: "),
+        ({"apiKeyHelper": ["a"]}, "apiKeyHelper: "),
+        ({"unknown": 1, "permissions": {"allow": ["Bash("]}, "hooks": {"Unknown": []}}, None),
+    ],
+    ids=["period", "nested", "key-helper", "only-skipped"],
+)
+def test_doctor_names_the_value_for_which_claude_code_ignores_its_settings(lab, settings, cause):
+    (agent,) = install(lab.bob, ClaudeCode)
+    merge(agent.settings, settings)
+    assert problems(lab.bob) == ({"settings_invalid"} if cause else set())
+    assert not cause or f"{agent.settings} ({cause}" in lab.bob.run("doctor").stdout
+    assert has_hooks(agent) == (not cause)
+
+
+def test_doctor_checks_a_projects_settings_and_runs_none_of_their_commands(lab):
+    (agent,) = install(lab.bob, ClaudeCode, flags=None)
+    agent.setup("--project")
+    file, marker = lab.bob.work / ".claude/settings.json", lab.dir / "ran"
+    hooks = [{"hooks": [{"type": "command", "command": f"touch {marker}"}]}]
+    merge(file, {"apiKeyHelper": f"touch {marker}", "hooks": {"Setup": hooks, "SessionEnd": hooks}})
+    assert not problems(lab.bob)
+    merge(file, {"model": 5})
+    assert problems(lab.bob) == {"settings_invalid"} and not marker.exists()
 
 
 @pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)

@@ -19,8 +19,13 @@ def days(agent):
     return json.loads(agent.settings.read_text()).get("cleanupPeriodDays")
 
 
-def save_conversation(agent, age):
-    process, turn = agent.work()
+def history_warnings(person):
+    checks = json.loads(person.run("--json", "doctor").stdout)["checks"]
+    return {check["code"]: check["message"] for check in checks if check["id"] == "history" and check["state"] != "ok"}
+
+
+def save_conversation(agent, age, **how):
+    process, turn = agent.work(**how)
     turn.say()
     assert process.wait(60) == 0
     path = max((agent.home / ".claude/projects").rglob("*.jsonl"), key=os.path.getmtime)
@@ -41,6 +46,55 @@ def test_claude_code_keeps_a_conversation_of_40_days_only_after_the_change(lab, 
     agent.work()
     assert until(lambda: not ancient.exists(), 120)
     assert old.exists() if is_kept else until(lambda: not old.exists())
+
+
+def test_a_project_that_would_delete_all_conversations_is_named(lab):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, ClaudeCode, flags=None)
+    project = carol.home / "other"
+    project.mkdir()
+    save_conversation(agent, 0, cwd=project)
+    old = save_conversation(agent, FORTY_DAYS)
+    shared, local = project / ".claude/settings.json", project / ".claude/settings.local.json"
+    merge(shared, {"cleanupPeriodDays": 7})
+
+    for _ in ("raises the person's period", "finds it raised"):
+        refused = carol.run("keep-history", "--yes")
+        assert refused.returncode and f"7 in {shared}" in refused.stderr and not refused.stdout and days(agent) == 365
+    assert str(shared) in history_warnings(carol)["history_shortened"]
+
+    merge(local, {"cleanupPeriodDays": 365})
+    assert carol.cli("keep-history", "--yes")["days"] == 365 and not history_warnings(carol)
+
+    # A window's folder is still known when none of its conversations is left.
+    merge(local, {"cleanupPeriodDays": 9})
+    (transcripts,) = (carol.home / ".claude/projects").glob("*-other")
+    shutil.rmtree(transcripts)
+    agent.trust(project)
+    assert f"9 in {local}" in history_warnings(carol)["history_shortened"]
+
+    (carol.home / ".claude/.last-cleanup").unlink(missing_ok=True)
+    assert old.exists()
+    agent.work(cwd=project)
+    assert until(lambda: not old.exists(), 120), "the loss that the warning is about"
+
+
+def test_settings_that_claude_code_rejects_are_named_and_left_alone(lab):
+    carol = Person(lab, "carol")
+    (agent,) = install(carol, ClaudeCode, flags=None)
+    for text, cause in [
+        ('{"cleanupPeriodDays": 0}', "cleanupPeriodDays is 0"),
+        ('{"cleanupPeriodDays": 400.5}', "cleanupPeriodDays is 400.5"),
+        ('{"cleanupPeriodDays": null}', "cleanupPeriodDays is null"),
+        ('{"cleanupPeriodDays": 400,}', "line 1"),
+        ('{"cleanupPeriodDays": 400, "model": 5}', "model: "),
+        ('{"model": 5}', "model: "),
+    ]:
+        agent.settings.write_text(text)
+        refused = carol.run("keep-history", "--yes")
+        assert refused.returncode and cause in refused.stderr and str(agent.settings) in refused.stderr, text
+        assert agent.settings.read_text() == text
+        assert "cleanupPeriodDays" not in text or cause in history_warnings(carol)["settings_invalid"]
 
 
 def test_init_offers_it_doctor_and_why_name_it_and_uninstall_leaves_it(lab):
@@ -75,4 +129,9 @@ def test_a_managed_setting_is_respected(lab):
 
     refused = carol.run("keep-history", "--yes")
     assert refused.returncode and "administrator" in refused.stderr and days(agent) is None
-    assert "keep-history" not in carol.run("doctor").stdout
+    report = carol.run("doctor").stdout
+    assert "keep-history" not in report and "/etc/claude-code/managed-settings.json" in report
+
+    merge(lab.dir / "etc/claude-code/managed-settings.d/longer.json", {"cleanupPeriodDays": 400})
+    merge(carol.work / ".claude/settings.json", {"cleanupPeriodDays": 7})
+    assert carol.cli("keep-history", "--yes")["days"] == 400 and not history_warnings(carol)

@@ -24,8 +24,9 @@ def open_window(agent):
         merge(agent.settings, {"enableAllProjectMcpServers": True})
     window = agent.window(*(agent.unattended if isinstance(agent, Codex) else ()))
     if isinstance(agent, Qwen):
-        assert window.shows("Approve this server", 60)
-        window.keys("Enter")
+        for question in ("Approve this server", "Approve these hooks"):
+            assert window.shows(question, 60), window.screen
+            window.keys("Enter")
     assert until(lambda: agent.is_ready(window), 60), window.screen
 
     window.type("Work.")

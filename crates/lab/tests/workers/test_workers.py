@@ -127,6 +127,16 @@ def test_a_headless_run_waits_for_its_worker(lab, kind):
     assert process.wait(30) == 0 and turn is agent.model.turns[-1]
 
 
+@pytest.mark.long
+def test_qwen_ends_its_turn_without_an_error_when_a_worker_takes_over_a_minute(lab):
+    (agent,) = install(lab.bob, Qwen)
+    spawn, _ = gated(lab.bob, "w")
+    process, turn = agent.work()
+    turn.call(*agent.shell(spawn)).say()
+    assert waits(lab.bob)
+    assert process.wait(120) == 0, process.output()
+
+
 @pytest.mark.parametrize("kind", [ClaudeCode, OpenCode], ids=["claude-code", "opencode"])
 @pytest.mark.long
 def test_a_wait_outlasts_the_daemon_and_the_idle_waiter_adds_no_turn(lab, kind):

@@ -260,7 +260,8 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
         assert!(user.findings(harness).is_empty());
         user.set_up(&[harness]);
         user.set_up(&[harness, "--project"]);
-        assert_eq!(user.findings(harness), ["ok", "ok"], "{harness}");
+        let in_project = if harness == "qwen" { "hooks_untrusted" } else { "ok" };
+        assert_eq!(user.findings(harness), ["ok", in_project], "{harness}");
     }
     user.set_up(&["opencode", "--project", "--remove"]);
     for program in ["bin/opencode", "bin/messaging-mcp"] {
@@ -289,6 +290,10 @@ fn each_fault_of_a_set_up_is_named() {
         ("claude-code", claude, "{", "{,", "settings_invalid"),
         ("claude-code", claude, "{", r#"{"env": {"A": "1",},"#, "settings_invalid"),
         ("claude-code", claude, "{", "{ // mine", "settings_invalid"),
+        ("claude-code", claude, "{", r#"{"cleanupPeriodDays": 0,"#, "settings_invalid"),
+        ("qwen", qwen, r#""hooks": {"#, r#""hooks": {"disabled": ["messaging"],"#, "hooks_off"),
+        ("qwen", qwen, r#""name":"#, r#""enabled": false, "name":"#, "hooks_off"),
+        ("qwen", qwen, "PostToolBatch", "Other", "setup_outdated"),
         ("qwen", qwen, "{", r#"{"list": [1,],"#, "settings_invalid"),
         ("qwen", qwen, "{", r#"{"disableAllHooks": true,"#, "hooks_off"),
         ("qwen", qwen, "{", r#"{"mcp": {"excluded": ["messaging"]},"#, "server_off"),

@@ -2,8 +2,8 @@
 //! Spec: §7, §15.10 "Restores"
 
 use messaging_relay_engine::{
-    self as engine, DIRECTORY_RELAY, RelayEngine, TEAM_RELAY, WITNESS_LINES, directory_records,
-    initial_meta_records,
+    self as engine, DIRECTORY_RELAY, RelayEngine, SignInLimit, TEAM_RELAY, WITNESS_LINES,
+    directory_records, initial_meta_records,
 };
 use messaging_runtime::clock::SystemClock;
 use messaging_store::{SqlStore, StoreError, StoreLayout, StoreOpenError};
@@ -154,7 +154,15 @@ fn load_directory(
     engine.set_same_org_pacing(settings.pace_same_org);
     engine.limit_sign_ins(config.sign_ins_per_hour);
     engine.allow_auditors(&config.auditors);
-    engine.limit_sign_in_age(config.max_sign_in_days);
+    let now = clock.now().wall;
+    if config.max_sign_in_days.is_none() {
+        // A full disk must not stop the start. The next one then records it.
+        let _ = store.write(|tx| SignInLimit::record_start(tx, now));
+    }
+    let sign_in_limit = SignInLimit::of(config.max_sign_in_days, &store.view(), now);
+    engine.limit_sign_in_age(
+        sign_in_limit.map_err(|error| RelayStartError::Directory(error.into()))?,
+    );
     while let Some(last) = missing.last().copied() {
         witness.append(&missing).map_err(RelayStartError::Witness)?;
         missing = engine

@@ -1,13 +1,14 @@
 //! A shard's connection settings: the URL, the shard's name and the password.
 
 use std::fmt;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
 use messaging_core::input;
 use tokio_postgres::Config;
-use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
 
 use crate::PostgresError;
 use crate::parameters::{LibpqParameters, RULE};
@@ -52,7 +53,30 @@ impl PostgresConfig {
         let LibpqParameters { sslmode, sslrootcert: roots, rest } =
             LibpqParameters::read(query, |name| std::env::var(name).ok())?;
 
-        let (mode, check) = match (sslmode.as_deref().unwrap_or("prefer"), roots.as_deref()) {
+        let parse_host_config = |place: String| {
+            let mut config: Config =
+                format!("postgres://{place}?{rest}").parse().map_err(|_| RULE)?;
+            if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+                return Err(RULE);
+            }
+            if config.get_connect_timeout().is_none() {
+                config.connect_timeout(Duration::from_secs(2));
+            }
+            config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+            Ok(config)
+        };
+
+        let (user, place) = place.split_at(place.find('@').map_or(0, |at| at + 1));
+        let (hosts, name) = place.split_once('/').unwrap_or((place, ""));
+        let mut hosts: Vec<Config> = hosts
+            .split(',')
+            .map(|host| parse_host_config(format!("{user}{host}/{name}")))
+            .collect::<Result<_, _>>()?;
+
+        // Unlike libpq, the default verifies the server, unless the connection stays on this computer.
+        let default_mode =
+            if hosts.iter().all(is_on_this_computer) { "prefer" } else { "verify-full" };
+        let (mode, check) = match (sslmode.as_deref().unwrap_or(default_mode), roots.as_deref()) {
             ("disable", _) => (SslMode::Disable, CertVerifyMode::Nothing),
             ("verify-full", _) | (_, Some("system")) => (SslMode::Require, CertVerifyMode::Name),
             ("allow" | "prefer", _) => (SslMode::Prefer, CertVerifyMode::Nothing),
@@ -65,26 +89,9 @@ impl PostgresConfig {
                 );
             }
         };
-
-        let parse_host_config = |place: String| {
-            let mut config: Config =
-                format!("postgres://{place}?{rest}").parse().map_err(|_| RULE)?;
-            if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
-                return Err(RULE);
-            }
-            if config.get_connect_timeout().is_none() {
-                config.connect_timeout(Duration::from_secs(2));
-            }
-            config.ssl_mode(mode).target_session_attrs(TargetSessionAttrs::ReadWrite);
-            Ok(config)
-        };
-
-        let (user, place) = place.split_at(place.find('@').map_or(0, |at| at + 1));
-        let (hosts, name) = place.split_once('/').unwrap_or((place, ""));
-        let hosts = hosts
-            .split(',')
-            .map(|host| parse_host_config(format!("{user}{host}/{name}")))
-            .collect::<Result<_, _>>()?;
+        for host in &mut hosts {
+            host.ssl_mode(mode);
+        }
 
         let roots = roots.filter(|roots| roots != "system").map(PathBuf::from);
         Ok(Self { hosts, tls: PostgresTlsConfig { check, roots }, shard, password_file })
@@ -149,6 +156,22 @@ impl FromStr for ShardName {
     }
 }
 
+/// Whether a host is a socket, or has a loopback address.
+fn is_on_this_computer(config: &Config) -> bool {
+    let is_local = |host: &Host| match host {
+        Host::Tcp(name) => {
+            name == "localhost" || name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        }
+        #[cfg(unix)]
+        Host::Unix(_) => true,
+    };
+    // An address takes the place of the host's name.
+    match config.get_hostaddrs() {
+        [] => config.get_hosts().iter().all(is_local),
+        addresses => addresses.iter().all(IpAddr::is_loopback),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -158,9 +181,32 @@ mod tests {
     }
 
     #[test]
+    fn by_default_every_server_but_one_on_this_computer_is_verified() {
+        for (place, is_verified) in [
+            ("db.example/db", true),
+            ("10.0.0.7/db", true),
+            ("localhost,db.example/db", true),
+            ("localhost.example/db", true),
+            ("localhost/db?hostaddr=10.0.0.7", true),
+            ("localhost/db?host=db.example", true),
+            ("localhost:5433/db", false),
+            ("127.0.0.1,[::1]:5433/db", false),
+            ("%2Frun%2Fpostgresql/db", cfg!(not(unix))),
+        ] {
+            let database = read(&format!("postgres://u@{place}")).unwrap();
+            let expected = if is_verified {
+                (SslMode::Require, CertVerifyMode::Name)
+            } else {
+                (SslMode::Prefer, CertVerifyMode::Nothing)
+            };
+            assert_eq!((database.hosts[0].get_ssl_mode(), database.tls.check), expected, "{place}");
+        }
+    }
+
+    #[test]
     fn sslmode_has_libpq_semantics() {
         for (query, mode, check) in [
-            ("", SslMode::Prefer, CertVerifyMode::Nothing),
+            ("?sslmode=prefer", SslMode::Prefer, CertVerifyMode::Nothing),
             ("?sslmode=disable", SslMode::Disable, CertVerifyMode::Nothing),
             ("?sslmode=require&connect_timeout=9", SslMode::Require, CertVerifyMode::Nothing),
             ("?sslmode=require&sslrootcert=ca.pem", SslMode::Require, CertVerifyMode::Issuer),

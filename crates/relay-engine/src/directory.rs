@@ -44,6 +44,7 @@ mod wake;
 mod wake_calls;
 mod watches;
 
+pub use access::SignInLimit;
 pub use background_job::{
     AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, HostWakeRequest,
     HostWakeResponse, RelayBackgroundJob,
@@ -116,7 +117,7 @@ pub(crate) struct KeyDirectoryState {
     /// The last connected device whose person was recorded as active.
     pub(crate) greeted: Option<MachineId>,
     /// How long a sign-in lasts; `None` for ever.
-    max_sign_in_ms: Option<u64>,
+    sign_in_limit: Option<SignInLimit>,
 }
 
 /// A removal that has not been reported to its device yet.

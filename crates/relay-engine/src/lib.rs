@@ -56,7 +56,8 @@ pub use directory::{
     AccountFeedRequest, AccountFeedResponse, BackgroundJobResult, DirectoryConfig,
     DirectoryStartError, EpochPlan, ErasureCause, FeedPollOutcome, HostWakeReason, HostWakeRequest,
     HostWakeResponse, ListedDevice, ListedPerson, PlannedEpoch, RelayBackgroundJob, ServiceKey,
-    WITNESS_LINES, WakeOutcome, WellKnownDocuments, directory_records, list_people, witness_lines,
+    SignInLimit, WITNESS_LINES, WakeOutcome, WellKnownDocuments, directory_records, list_people,
+    witness_lines,
 };
 pub use engine::{RelayEngine, RelayInputTicket};
 pub use events::{

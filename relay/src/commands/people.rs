@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use messaging_core::peer_text::one_line;
-use messaging_core::time::Ms;
 use messaging_postgres::{PostgresConfig, ShardName};
-use messaging_relay_engine::{DIRECTORY_RELAY, ListedDevice, ListedPerson, list_people};
+use messaging_relay_engine::{
+    DIRECTORY_RELAY, ListedDevice, ListedPerson, SignInLimit, list_people,
+};
 use messaging_runtime::clock;
 use messaging_store::SqlStore;
 use serde_json::{Value, json};
@@ -37,7 +38,7 @@ pub(crate) struct RelayPeopleArgs {
     /// Read this shard of the PostgreSQL database
     #[arg(long, value_name = "NAME", env = "MESSAGING_RELAY_SHARD", default_value = "default")]
     shard: ShardName,
-    /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value
+    /// Mark devices whose last sign-in is older than this as lapsed; give the relay's value [default: 45]
     #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = TrimmingValueParser(clap::value_parser!(u64)))]
     max_sign_in_days: Option<u64>,
     /// Print the result as JSON
@@ -48,9 +49,11 @@ pub(crate) struct RelayPeopleArgs {
 impl RelayPeopleArgs {
     pub(super) fn run(self) -> Result<String, RelayCommandError> {
         let is_json = self.json;
-        let sign_in_cutoff =
-            self.max_sign_in_days.map(|days| clock::wall().minus(days.saturating_mul(86_400_000)));
-        let people = list_people(&self.open()?.view()).map_err(unreadable_error)?;
+        let days = self.max_sign_in_days;
+        let store = self.open()?;
+        let sign_in_limit =
+            SignInLimit::of(days, &store.view(), clock::wall()).map_err(unreadable_error)?;
+        let people = list_people(&store.view()).map_err(unreadable_error)?;
         Ok(if is_json {
             format!("{}\n", json!({"people": people.iter().map(person_json).collect::<Vec<_>>()}))
         } else if people.is_empty() {
@@ -61,7 +64,7 @@ impl RelayPeopleArgs {
             table(
                 &[header_row]
                     .into_iter()
-                    .chain(people.iter().flat_map(|one| rows(one, sign_in_cutoff)))
+                    .chain(people.iter().flat_map(|one| rows(one, sign_in_limit)))
                     .collect::<Vec<_>>(),
             )
         })
@@ -102,7 +105,7 @@ fn person_json(one: &ListedPerson) -> Value {
 
 /// Returns a table row for each of a person's devices, or a single row for a person without
 /// devices.
-fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
+fn rows(one: &ListedPerson, limit: Option<SignInLimit>) -> Vec<[String; 6]> {
     let row = |device: Option<&ListedDevice>| {
         let age = device.map(|device| {
             format!("{} ago", format_duration(clock::wall().since(device.signed_in_at) / 1_000))
@@ -110,7 +113,12 @@ fn rows(one: &ListedPerson, lapsed_at: Option<Ms>) -> Vec<[String; 6]> {
         let state = match device {
             _ if one.is_suspended => "suspended",
             Some(device) if device.is_cut_off => "cut off",
-            Some(device) if Some(device.signed_in_at) <= lapsed_at => "lapsed",
+            Some(device)
+                if limit
+                    .is_some_and(|limit| limit.lapse_of(device.signed_in_at) <= clock::wall()) =>
+            {
+                "lapsed"
+            }
             _ => "active",
         };
         let cells = [

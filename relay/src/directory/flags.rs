@@ -121,8 +121,8 @@ pub(crate) struct DirectoryFlags {
     #[arg(long, value_name = "N", env = "MESSAGING_RELAY_SIGN_INS_PER_HOUR", default_value_t = SIGN_INS_PER_HOUR, value_parser = parse_positive)]
     pub(crate) sign_ins_per_hour: u64,
 
-    /// Hold a device's mail back once its last sign-in is this old [default: no limit]
-    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = parse_positive)]
+    /// Hold a device's mail back once its last sign-in is this old; 0 for no limit [default: 45]
+    #[arg(long, value_name = "DAYS", env = "MESSAGING_RELAY_MAX_SIGN_IN_DAYS", value_parser = parse_days)]
     pub(crate) max_sign_in_days: Option<u64>,
 
     /// Let the auditor with this public key read every person's ID and key changes; repeatable [default: nobody]
@@ -281,6 +281,12 @@ fn parse_auditor(text: &str) -> Result<MachineId, RelayConfigError> {
 
 fn read_key_file(text: &str) -> Result<KeyFile, RelayConfigError> {
     KeyFile::read(&messaging_runtime::variables::path(text.into()))
+}
+
+fn parse_days(text: &str) -> Result<u64, &'static str> {
+    messaging_core::input::value(text)
+        .parse()
+        .or(Err("give a whole number of days, or 0 for no limit"))
 }
 
 #[cfg(test)]

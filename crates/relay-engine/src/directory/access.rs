@@ -8,7 +8,7 @@
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::{HostedPerson, MachineId};
 use messaging_core::time::Ms;
-use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader};
+use messaging_store::{InputContext, PendingEffects, StoreError, StoreReader, StoreTx};
 use messaging_wire::{CloseCode, refusals};
 use serde_json::Value;
 
@@ -23,6 +23,54 @@ use crate::store::{RealmDeviceId, devices, logs, wakes};
 const DAY_MS: u64 = 86_400_000;
 /// How long before its sign-in lapses a device is warned, at most.
 const WARNING_MS: u64 = 7 * DAY_MS;
+
+/// How long a sign-in lasts, unless the operator says otherwise.
+const DEFAULT_DAYS: u64 = 45;
+/// How long the default limit spares everybody after it first applies to a directory, so that an upgrade locks nobody out.
+const GRACE_MS: u64 = 2 * WARNING_MS;
+
+/// How long a sign-in lets a device send and receive.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SignInLimit {
+    age_ms: u64,
+    /// No sign-in lapses before this.
+    not_before: Ms,
+}
+
+impl SignInLimit {
+    /// Returns the limit for the operator's number of days, of which 0 means none. Without a number it is the default,
+    /// which counts from the time that [`Self::record_start`] has stored, or else from `now`.
+    ///
+    /// Errors: the database cannot be read.
+    pub fn of(
+        days: Option<u64>,
+        rows: &StoreReader<'_>,
+        now: Ms,
+    ) -> Result<Option<Self>, StoreError> {
+        let not_before = if days.is_some() {
+            Ms(0)
+        } else {
+            let sql = "SELECT CAST(value AS BIGINT) FROM meta WHERE key = 'sign_in_limit_since'";
+            rows.row(sql, (), |row| row.get(0))?.map_or(now, Ms::from_i64).plus(GRACE_MS)
+        };
+        let age_ms = days.unwrap_or(DEFAULT_DAYS).saturating_mul(DAY_MS);
+        Ok((age_ms > 0).then_some(Self { age_ms, not_before }))
+    }
+
+    /// Stores when a directory first ran with a default limit.
+    ///
+    /// Errors: the database cannot be written.
+    pub fn record_start(tx: &mut StoreTx<'_>, now: Ms) -> Result<(), StoreError> {
+        let sql = "INSERT INTO meta(key, value) VALUES ('sign_in_limit_since', ?1) ON CONFLICT(key) DO NOTHING";
+        tx.execute(sql, [now.0.to_string().as_str()]).map(drop)
+    }
+
+    /// Returns when a sign-in lapses.
+    #[must_use]
+    pub fn lapse_of(self, signed_in_at: Ms) -> Ms {
+        signed_in_at.plus(self.age_ms).max(self.not_before)
+    }
+}
 
 /// When a link's sign-in lapses.
 #[derive(Clone, Copy, Debug)]
@@ -67,10 +115,10 @@ impl KeyDirectoryState {
         person: &HostedPerson,
         device: &MachineId,
     ) -> Result<Option<SignInExpiry>, StoreError> {
-        let Some(max_age_ms) = self.max_sign_in_ms else { return Ok(None) };
-        let expires_at = last_sign_in_time(rows, person, device)?.plus(max_age_ms);
+        let Some(limit) = self.sign_in_limit else { return Ok(None) };
+        let expires_at = limit.lapse_of(last_sign_in_time(rows, person, device)?);
         Ok(Some(SignInExpiry {
-            warns_at: expires_at.minus(WARNING_MS.min(max_age_ms / 4)),
+            warns_at: expires_at.minus(WARNING_MS.min(limit.age_ms / 4)),
             at: expires_at,
             told: None,
         }))
@@ -78,10 +126,10 @@ impl KeyDirectoryState {
 }
 
 impl RelayEngine {
-    /// Sets how long a sign-in lets a device send and receive. By default there is no limit.
-    pub fn limit_sign_in_age(&mut self, days: Option<u64>) {
+    /// Sets how long a sign-in lets a device send and receive. `None` is for ever.
+    pub fn limit_sign_in_age(&mut self, limit: Option<SignInLimit>) {
         if let Some(directory) = self.realms.directory.as_deref_mut() {
-            directory.max_sign_in_ms = days.map(|days| days.saturating_mul(DAY_MS));
+            directory.sign_in_limit = limit;
         }
     }
 
@@ -140,7 +188,7 @@ impl RelayEngine {
     /// Warns each linked device once before its sign-in lapses, and once after.
     pub(crate) fn warn_all(&mut self, now: Ms, out: &mut PendingEffects<RelayEffect>) {
         let directory = self.realms.directory.as_deref();
-        if directory.is_some_and(|directory| directory.max_sign_in_ms.is_some()) {
+        if directory.is_some_and(|directory| directory.sign_in_limit.is_some()) {
             for conn in self.conns.ids() {
                 self.warn_of_expiry(conn, now, out);
             }

@@ -223,7 +223,7 @@ impl KeyDirectoryState {
             feed: feed_cursor.map(|place| AccountFeedPoller::new(place, now.mono)),
             came: BTreeSet::new(),
             greeted: None,
-            max_sign_in_ms: None,
+            sign_in_limit: None,
         })
     }
 

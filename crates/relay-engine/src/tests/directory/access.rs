@@ -1,6 +1,9 @@
 //! Suspensions, lapsed sign-ins, and how soon the feed is read.
 
+use messaging_core::time::Ms;
+
 use super::*;
+use crate::SignInLimit;
 use crate::{DeviceMembership, list_people};
 
 const DAY_MS: u64 = 86_400_000;
@@ -95,7 +98,8 @@ fn a_suspended_person_or_device_is_shut_out_and_gets_its_mail_after_resuming() {
 #[test]
 fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
     let mut rig = RelayEngineFixture::directory();
-    rig.relay.machine_and_view().0.limit_sign_in_age(Some(45));
+    let (engine, rows) = rig.relay.machine_and_view();
+    engine.limit_sign_in_age(SignInLimit::of(None, &rows, Ms(0)).unwrap());
     let alice = rig.join("alice", 1);
     rig.epoch();
     days_later(&mut rig, 37);
@@ -121,4 +125,21 @@ fn an_old_sign_in_is_warned_then_holds_mail_back_until_it_is_renewed() {
     let replies = rig.ask(alice, &json!({"t": "dir.append", "req": "a", "entry": entry}));
     assert_eq!(replies[1..], [delivered(&incoming)]);
     assert_eq!(rig.ask(alice, &send(&outgoing)), [acked(&outgoing)]);
+}
+
+#[test]
+fn only_the_default_limit_spares_old_sign_ins_and_only_once() {
+    let day = |number: u64| Ms(number * 86_400_000);
+    let records = crate::initial_meta_records("relay");
+    let store =
+        messaging_store::SqlStore::open_in_memory(&crate::DIRECTORY_RELAY, &records).unwrap();
+    for started_on in [100, 110, 500] {
+        store.write(|tx| SignInLimit::record_start(tx, day(started_on))).unwrap();
+        let lapse = |days, signed_in_on| {
+            let limit = SignInLimit::of(days, &store.view(), day(started_on)).unwrap();
+            limit.map(|limit| limit.lapse_of(day(signed_in_on)))
+        };
+        assert_eq!([lapse(None, 1), lapse(None, 90)], [Some(day(114)), Some(day(135))]);
+        assert_eq!([lapse(Some(45), 1), lapse(Some(0), 1)], [Some(day(46)), None]);
+    }
 }

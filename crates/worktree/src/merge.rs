@@ -57,7 +57,7 @@ pub struct MergeOutcome {
     pub outside: Vec<String>,
     /// The target branch's commit after the merge.
     pub commit: String,
-    /// The plan's warnings, and one for hooks that did not run.
+    /// The plan's warnings.
     pub warnings: Vec<String>,
     /// The command that brings the work into a checkout that jj manages.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -123,7 +123,7 @@ impl MergePlan {
                 let refusal = format!("{finding} The person must confirm the merge in a terminal");
                 return Err(MergeError::Other(refusal));
             }
-            self.keep_only_unasked_programs()?;
+            self.refuse_unconfirmed_programs()?;
         }
 
         let commit = if self.start == self.tip {

@@ -17,7 +17,7 @@ const MOST_NAMED_FILES: usize = 10;
 
 /// The ends of the paths of packages, of caches, and of the files that tools and harnesses keep for themselves.
 const CACHES: &str = ".DS_Store .angular .build .cache .claude/settings.local.json .coverage .dart_tool .direnv \
-    .eslintcache .gradle .husky/_ .hypothesis .mypy_cache .next .nox .nuxt .nyc_output .opencode/.gitignore \
+    .eslintcache .gradle .husky/_ .hypothesis .messaging-files .mypy_cache .next .nox .nuxt .nyc_output .opencode/.gitignore \
     .opencode/bun.lock .opencode/package-lock.json .opencode/package.json .parcel-cache .phpunit.result.cache \
     .pnpm-store .pytest_cache .ruff_cache .svelte-kit .terraform .tox .turbo .venv .yarn .zig-cache Cargo.lock Pods \
     Thumbs.db __pycache__ htmlcov node_modules package-lock.json uv.lock";

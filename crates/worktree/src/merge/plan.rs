@@ -201,8 +201,8 @@ impl MergePlan {
         sentences.chain(self.warnings.iter().cloned()).collect()
     }
 
-    /// Drops the hooks, and refuses a plan with any other program that needs a confirmation.
-    pub(crate) fn keep_only_unasked_programs(&mut self) -> Result<(), MergeError> {
+    /// Refuses a plan with any program that needs a confirmation.
+    pub(crate) fn refuse_unconfirmed_programs(&self) -> Result<(), MergeError> {
         if !self.changed_scripts.is_empty() {
             return Err(MergeError::Other(format!(
                 "the work changes {}, which your git runs or reads its settings from, so the \
@@ -220,17 +220,12 @@ impl MergePlan {
                 abbreviate_list(&self.commands)
             )));
         }
-        if !self.hooks.is_empty() && self.claimed.origin.progress.is_refused {
-            return Err(MergeError::Other(
-                "a git hook has refused this work, so it needs --yes to run the hooks again, or \
-                 --no-verify"
-                    .to_owned(),
-            ));
+        if !self.hooks.is_empty() {
+            return Err(MergeError::Other(format!(
+                "the git hook {} may run the worker's code, so pass --yes to run it, or --no-verify to skip it",
+                abbreviate_list(&self.hooks)
+            )));
         }
-
-        let warning_prefix = "These git hooks did not run, because nobody confirmed them:";
-        self.warnings
-            .extend(warnings::sentence_with_names(warning_prefix, &self.hooks.drain(..).collect()));
         Ok(())
     }
 
@@ -484,12 +479,7 @@ impl MergePlan {
 
         let Self { claimed, target, into, ours, .. } = self;
         let stage = StageCheckout::prepare(&claimed.worktree, target, into, ours)?;
-        let commits = stage.run_hooks(&hooks, &self.steps, &mut self.warnings);
-        if let Err(MergeError::Hook(_)) = commits {
-            claimed.origin.progress.is_refused = true;
-            claimed.worktree.record_progress(&claimed.origin.progress)?;
-        }
-        let commits = commits?;
+        let commits = stage.run_hooks(&hooks, &self.steps, &mut self.warnings)?;
         // A merge commit is needed even if it changes no file.
         if !commits.is_empty() || self.merged_parent.is_none() {
             self.steps = commits;

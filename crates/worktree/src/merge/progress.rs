@@ -44,8 +44,6 @@ pub(crate) struct WorktreeMergeProgress {
     pub(crate) handed_back: BTreeMap<String, bool>,
     /// The worker's commit that could not be merged.
     pub(crate) conflict: Option<String>,
-    /// Whether a hook has refused the work since the last merge.
-    pub(crate) is_refused: bool,
 }
 
 /// A merge of ours.
@@ -79,7 +77,6 @@ impl WorktreeMergeProgress {
         self.merges.push(landing);
         self.resolving = None;
         self.conflict = None;
-        self.is_refused = false;
         self.handed_back.clear();
     }
 

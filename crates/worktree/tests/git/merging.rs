@@ -301,22 +301,15 @@ fn a_sparse_checkout_a_split_index_and_odd_names_merge() {
 }
 
 #[test]
-fn work_that_a_hook_refused_is_not_merged_without_that_hook() {
+fn a_hook_is_skipped_only_with_no_verify() {
     let shop = GitRepoFixture::new();
-    let worker = shop.work("w", "echo bad > a");
+    shop.work("w", "echo bad > a");
     shop.hook("pre-commit", "! grep bad a");
-    shop.refuses("merge w --confirmed", "bad");
-
-    for edit in ["true", "echo still bad > a"] {
-        shop.sh(&format!("cd {}; {edit}", worker.folder()));
-        for flags in ["", "--resolve", "--squash"] {
-            shop.refuses(&format!("merge w {flags}"), "a git hook has refused this work");
-        }
+    for flags in ["", "--resolve", "--squash"] {
+        shop.refuses(&format!("merge w {flags}"), "--no-verify to skip it");
     }
-
+    shop.refuses("merge w --confirmed", "bad");
     shop.ok("merge w --no-verify");
-    shop.sh(&format!("echo good > {}/a", worker.folder()));
-    assert!(shop.ok("merge w").contains("hooks did not run"));
 }
 
 #[test]

@@ -36,9 +36,10 @@ fn search_paths_never_reach_a_workers_files() {
     );
 
     assert_eq!(worker.observed("files"), "M a", "{}", worker.0);
-    for command in ["diff w", "state w", "merge w", "clean w"] {
+    for command in ["diff w", "state w", "merge w"] {
         shop.ok(command);
     }
+    shop.refuses("clean w", "no branch holds the changes");
     assert_nothing_ran(&shop);
 }
 

@@ -28,10 +28,11 @@ fn hooks_run_only_after_a_yes() {
     for hook in hooks.split(' ') {
         shop.hook(hook, "touch ~/ran");
     }
-    for (round, flags) in ["", " --no-verify", " --no-verify --yes"].into_iter().enumerate() {
+    for (round, flags) in [" --no-verify", " --no-verify --yes"].into_iter().enumerate() {
         shop.work("w", &format!("echo {round} > a"));
-        let ran = shop.workers(&format!("merge w{flags}"));
-        assert_eq!(ran.stderr.contains("hooks did not run"), flags.is_empty(), "{ran:?}");
+        let refused = shop.workers("merge w");
+        assert!(refused.status != 0 && refused.stderr.contains("--no-verify"), "{refused:?}");
+        assert_eq!(shop.workers(&format!("merge w{flags}")).status, 0);
         assert_eq!(shop.sh("test ! -e ~/ran; cat a"), format!("{round}\n"));
     }
 

@@ -40,6 +40,9 @@ pub(crate) struct DaemonProgramArgs {
     prompt: bool,
     #[arg(long, hide = true, requires = "keys_to_keychain", value_parser = parse_keychain_file)]
     keychain: Option<String>,
+    /// Delete the keychain items of this home and its archives, for `messaging uninstall --purge`
+    #[arg(long, hide = true, conflicts_with_all = ["version", "repair", "keys_to_file", "keys_to_keychain"])]
+    pub(crate) delete_keychain_items: bool,
     /// Exit with 0 after a failure that a restart cannot fix, because launchd restarts after every other status
     #[arg(long, conflicts_with_all = ["version", "repair"])]
     pub(crate) launchd: bool,
@@ -101,9 +104,9 @@ impl DaemonProgramArgs {
             .ok_or(DaemonStartError::NoHome)
     }
 
-    /// Whether the command line asks to move the private keys.
+    /// Whether the command line asks to move or delete the private keys.
     pub(crate) fn is_key_migration(&self) -> bool {
-        self.keys_to_file || self.keys_to_keychain
+        self.keys_to_file || self.keys_to_keychain || self.delete_keychain_items
     }
 
     /// The keychain to move the keys to; `None` is `identity.json`.

@@ -70,13 +70,6 @@ pub(crate) fn save_realm(home: &DaemonHome, realm: &DirectoryPins) -> Result<(),
     write(home, &DaemonConfig::with_realm(&read(home)?, realm))
 }
 
-/// Saves that chats are kept for good, keeping the file's other contents.
-///
-/// Errors: as [`save_membership`].
-pub(crate) fn save_unlimited_chats(home: &DaemonHome) -> Result<(), DaemonStartError> {
-    write(home, &DaemonConfig::with_unlimited_chats(&read(home)?))
-}
-
 /// Marks a home as run by a supervising host, and saves the host's realm if the home has none yet.
 ///
 /// Errors: as [`save_membership`].

@@ -10,7 +10,6 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use messaging_core::code::Failure;
-use messaging_daemon_engine::config::ChatRetention;
 use messaging_daemon_engine::events::{DaemonLogLevel, LogEvent};
 use messaging_daemon_engine::identity::PrivateKeyScanner;
 use messaging_daemon_engine::{
@@ -108,7 +107,7 @@ impl DaemonInstance {
         connector.trust = connector.trust.with_post_quantum(stored.tls_post_quantum);
         let send_request =
             async |ask: IssuerHttpRequest| web::fetch_response(&ask, &connector).await;
-        let (mut config, unknown_keys) =
+        let (config, unknown_keys) =
             host::check_and_load_config(&home, supervision, send_request).await?;
 
         let (agents, admins) = match supervision {
@@ -129,15 +128,6 @@ impl DaemonInstance {
         snapshot::clear_leftovers(&home)?;
         let (identity_store, identity) = keys::open(&home, config.keychain.clone())?;
         let pairing = keys::load_pairing(&home)?;
-
-        // A new home keeps its chats. If that cannot be saved, the person is warned before any is deleted.
-        let is_new = supervision.is_none() && !home.store_path().exists();
-        if is_new
-            && matches!(config.retention.chats, ChatRetention::Unset(_))
-            && crate::config::save_unlimited_chats(&home).is_ok()
-        {
-            config.retention.chats = ChatRetention::Unlimited;
-        }
 
         let mut servers = vec![
             ChildServerKind::Tau,

@@ -19,6 +19,7 @@ use messaging_core::code::{Code, Failure};
 use messaging_core::ids::MachineId;
 use messaging_daemon_engine::identity::{IdentityFile, KeychainChoice};
 use serde_json::{Value, json};
+use zeroize::Zeroizing;
 
 use crate::exit::DaemonStartError;
 use crate::home::DaemonHome;
@@ -82,6 +83,32 @@ pub(crate) fn migrate(path: &Path, to: Option<KeychainChoice>) -> Result<Value, 
         clear_leftovers(&home).and_then(|()| migrate_with(&home, system_keychain(PATIENT), to));
     drop(lock);
     migration_result
+}
+
+/// Deletes the items that a stopped daemon's home has made, for itself and for the teams that it has archived.
+///
+/// Errors: the same as at startup.
+pub(crate) fn delete_items(path: &Path) -> Result<Value, DaemonStartError> {
+    let home = DaemonHome::open(path)?;
+    let _lock = HomeLock::take(&home)?;
+    let keychain = system_keychain(PATIENT);
+    let archives = std::fs::read_dir(home.root().join("archive")).into_iter().flatten().flatten();
+    let mut count = 0;
+    for file in
+        archives.map(|archive| archive.path().join("identity.json")).chain([home.identity_path()])
+    {
+        let value = std::fs::read(file)
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&Zeroizing::new(bytes)).ok());
+        if let Some(Ok(pointer)) = value.as_ref().map(KeychainItemPointer::read)
+            && pointer.belongs_to(home.root())
+        {
+            keychain.delete(&pointer.other_item())?;
+            keychain.delete(&pointer)?;
+            count += 1;
+        }
+    }
+    Ok(json!({"deleted": count}))
 }
 
 fn migrate_with(

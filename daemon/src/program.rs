@@ -64,6 +64,8 @@ fn run_maintenance(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     let home = args.home()?;
     let report = if args.repair {
         repair::run(&home)?
+    } else if args.delete_keychain_items {
+        keys::delete_items(&home)?
     } else {
         keys::migrate(&home, args.target_keychain())?
     };

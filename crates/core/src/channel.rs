@@ -12,7 +12,7 @@
 //!     Verdict::Invited { record, added } => …   // the new record, and who is new in it
 //!     Verdict::Left { record } => …             // the sender is out
 //!     Verdict::Removed { record, removed } => …
-//!     Verdict::Deleted => …                     // this person is out: the channel, its lines and its cursor go
+//!     Verdict::Deleted => …                     // this person is out
 //!     Verdict::Post => …                        // a line may be filed
 //! }
 //! ```
@@ -91,7 +91,7 @@ pub enum Verdict {
         /// The removed members.
         removed: Vec<PersonId>,
     },
-    /// This device's person left or was removed, so the channel is deleted locally.
+    /// This device's person left or was removed.
     Deleted,
     /// A chat message between members. The record is unchanged.
     Post,

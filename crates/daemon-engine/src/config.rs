@@ -187,11 +187,11 @@ pub struct RetentionConfig {
     pub sent_text: bool,
     /// Days for ended tasks.
     pub task_days: u16,
-    /// Whether mail from another person lasts as long as chats, because the owner has set no limit for it.
+    /// Whether received mail lasts as long as chats, because the owner has set no limit for it.
     pub keeps_read: bool,
-    /// The same for mail to another person.
+    /// The same for sent mail.
     pub keeps_sent: bool,
-    /// The same for tasks exchanged with another person.
+    /// The same for tasks.
     pub keeps_tasks: bool,
     /// Whether `keeps_read` includes the unread items of ended sessions.
     pub keeps_orphaned: bool,
@@ -202,8 +202,6 @@ pub struct RetentionConfig {
 /// How long chat messages are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChatRetention {
-    /// For the default number of days, which the owner never chose. They are warned before the first deletion.
-    Unset(u16),
     /// For this many days.
     Days(u16),
     /// For good.
@@ -215,7 +213,7 @@ impl ChatRetention {
     #[must_use]
     pub const fn days(self) -> Option<u16> {
         match self {
-            Self::Unset(days) | Self::Days(days) => Some(days),
+            Self::Days(days) => Some(days),
             Self::Unlimited => None,
         }
     }
@@ -270,18 +268,6 @@ impl DaemonConfig {
     pub fn with_team(file: &Map<String, Value>, team: &Hash) -> Map<String, Value> {
         let mut file = file.clone();
         file.insert("teamId".into(), team.to_string().into());
-        file
-    }
-
-    /// Keeps chats for good, and preserves the rest of the file.
-    #[must_use]
-    pub fn with_unlimited_chats(file: &Map<String, Value>) -> Map<String, Value> {
-        let mut retention =
-            file.get("retention").and_then(Value::as_object).cloned().unwrap_or_default();
-        retention.insert("transcriptDays".into(), 0.into());
-
-        let mut file = file.clone();
-        file.insert("retention".into(), retention.into());
         file
     }
 

@@ -20,6 +20,7 @@ pub(crate) mod channel_members;
 pub(crate) mod channel_removals;
 pub(crate) mod channels;
 mod columns;
+pub(crate) mod confirmed_devices;
 pub(crate) mod contacts;
 pub(crate) mod conversation_purposes;
 pub(crate) mod conversations;

@@ -319,6 +319,7 @@ mod tests {
                 "request.draft",
                 "request.revoke",
                 "grant.send.set",
+                "device.confirm",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);

@@ -116,6 +116,7 @@ fn example(method: Method) -> Value {
         ShareRemove => json!({"name": "shop-ask"}),
         ApproverList | HistoryList | ShareList | GrantAgentsList => json!({}),
         GrantAgentsSet => json!({"person": "bob", "agents": ["shop"], "direction": "in"}),
+        DeviceConfirm => json!({"device": MACHINE}),
         ApproverSet => json!({"device": MACHINE, "listed": true}),
         ApprovalAway => json!({"away": true}),
         WorkerList => json!({"key": key, "all": true}),

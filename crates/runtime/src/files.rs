@@ -85,6 +85,18 @@ pub fn create_private_folders(path: &Path) -> io::Result<()> {
     })
 }
 
+/// The name and the content of the file that makes git ignore its whole folder.
+pub const GIT_IGNORE: (&str, &[u8]) = (".gitignore", b"*\n");
+
+/// Makes git ignore a folder of ours that holds private files, so that `git add -A` cannot stage them.
+pub fn hide_from_git(folder: &Path) -> io::Result<()> {
+    let (name, content) = GIT_IGNORE;
+    match write_new(&folder.join(name), content) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+        written => written,
+    }
+}
+
 /// Creates a temporary folder in `base`, private to this user.
 pub fn private_temporary_folder(prefix: &str, base: &Path) -> io::Result<TempDir> {
     let mut builder = tempfile::Builder::new();

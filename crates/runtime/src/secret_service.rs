@@ -91,8 +91,11 @@ fn read_alias(name: &str) -> Option<String> {
 #[must_use]
 pub fn bus_address() -> Option<String> {
     let default_socket = || {
-        Some(PathBuf::from(std::env::var_os("XDG_RUNTIME_DIR")?).join("bus"))
-            .filter(|socket| socket.exists())
+        // Codex passes neither variable to our MCP server, which may have to start the daemon.
+        let folder = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
+        let folder =
+            folder.unwrap_or_else(|| format!("/run/user/{}", crate::access::user_id()).into());
+        Some(folder.join("bus")).filter(|socket| socket.exists())
     };
     let env_address =
         std::env::var("DBUS_SESSION_BUS_ADDRESS").ok().filter(|address| !address.is_empty());

@@ -3,6 +3,7 @@
 //! Spec: §6.10 "Kept files"
 
 use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,7 +64,7 @@ impl FileTransferState {
     async fn keep(self: &Arc<Self>, FileToKeep { id, key, size }: FileToKeep) -> Option<()> {
         let layout = Layout(size);
         let own_file = self.spool.open(id).or_else(|| self.kept.open_upload(id));
-        let mut ciphertext = Vec::new();
+        let mut kept = self.kept.create(id, size).ok()?;
         for segment in 0..layout.segments() {
             let mut bytes = match &own_file {
                 Some(file) => spool::read_segment(file, layout, segment).ok()?,
@@ -72,13 +73,16 @@ impl FileTransferState {
             if bytes.len() != layout.sealed_length(segment) {
                 return None;
             }
-            ciphertext.extend_from_slice(&bytes);
-            let check = move || FileCipher::new(id, &key, layout).open(segment, &mut bytes);
-            spawn_blocking(check).await.ok()?.ok()?;
+            let store_and_check = move || {
+                kept.write_all(&bytes).ok()?;
+                FileCipher::new(id, &key, layout).open(segment, &mut bytes).ok()?;
+                Some(kept)
+            };
+            kept = spawn_blocking(store_and_check).await.ok()??;
         }
 
         let files = Arc::clone(self);
-        spawn_blocking(move || files.kept.write(id, &ciphertext)).await.ok()?.ok()?;
+        spawn_blocking(move || files.kept.persist(id, kept)).await.ok()?.ok()?;
         self.spool.remove_local(id);
         Some(())
     }

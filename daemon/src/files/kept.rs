@@ -1,4 +1,4 @@
-//! The home's `chat-files/` folder, which holds the ciphertext of the chats' small files.
+//! The home's `chat-files/` folder, which holds the ciphertext of the chats' files.
 //!
 //! Spec: §6.10 "Kept files"
 //!
@@ -6,19 +6,18 @@
 //! may yet name, or another relay may need. It is empty if there was no room. They are not in `files/`, where an older version would delete them at the relay.
 
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use messaging_core::file::{FileId, Layout};
-use messaging_daemon_engine::MAX_KEPT_FILE_BYTES;
 use messaging_runtime::files;
 
 use super::spool::{PART, RESERVE, list_files};
 
 const KEPT: &str = "kept";
 const SENT: &str = "sent";
-/// How long a file may take to be written.
+/// How long a file that is being written may stay unchanged.
 const PART_LIFETIME: Duration = Duration::from_secs(600);
 
 /// The files that stay as long as their chat messages.
@@ -73,18 +72,19 @@ impl KeptFileFolder {
         fs::rename(from, self.path(id, SENT))
     }
 
-    /// Stores a file durably, unless that would leave too little room for the database.
-    pub(super) fn write(&self, id: FileId, ciphertext: &[u8]) -> io::Result<()> {
+    /// Starts a file, unless it would leave too little room for the database.
+    pub(super) fn create(&self, id: FileId, size: u64) -> io::Result<File> {
         files::create_private_folders(&self.folder)?;
-        if files::free_bytes(&self.folder).is_some_and(|free| free < RESERVE + MAX_KEPT_FILE_BYTES)
-        {
+        if files::free_bytes(&self.folder).is_some_and(|free| free < RESERVE + size) {
             return Err(io::ErrorKind::StorageFull.into());
         }
+        files::private().write(true).create(true).truncate(true).open(self.path(id, PART))
+    }
 
-        let mut file =
-            files::private().write(true).create(true).truncate(true).open(self.path(id, PART))?;
-        file.write_all(ciphertext)?;
+    /// Makes a started file complete and durable.
+    pub(super) fn persist(&self, id: FileId, file: File) -> io::Result<()> {
         file.sync_all()?;
+        drop(file);
         fs::rename(self.path(id, PART), self.path(id, KEPT))?;
         self.remove_upload(id);
         files::sync(&self.folder)

@@ -112,10 +112,13 @@ impl<'a> ConfigReader<'a> {
                 keeps_tasks: self.value_at_path(key::TASK_DAYS.key).is_none(),
                 keeps_orphaned: self.value_at_path(key::ORPHANED_DAYS.key).is_none(),
                 chats: match self.read_number(key::TRANSCRIPT_DAYS) {
-                    0 => ChatRetention::Unlimited,
-                    days if self.value_at_path(key::TRANSCRIPT_DAYS.key).is_none() => {
-                        ChatRetention::Unset(days)
+                    // A supervising host keeps the default that the specification gives it.
+                    0 if self.value_at_path(key::TRANSCRIPT_DAYS.key).is_none()
+                        && self.value_at_path(key::DEPLOYMENT.key).is_some() =>
+                    {
+                        ChatRetention::Days(30)
                     }
+                    0 => ChatRetention::Unlimited,
                     days => ChatRetention::Days(days),
                 },
             },

@@ -159,7 +159,7 @@ settings! {
     MAX_FILE_BYTES = "files.maxBytes", "2147483648", optional_limit(" of bytes", file::MAX_BYTES);
     /// The most that `files/` in the home may hold.
     LOCAL_FILE_BYTES = "files.localBytes", "21474836480", optional_limit(" of bytes", u64::MAX);
-    /// How much space your chats' [small files](../users/files.md) may take in the home. One person's files may take a quarter of it.
+    /// How much space your messages' [files](../users/files.md) may take in the home. One person's files may take a quarter of it.
     KEEP_FILE_BYTES = "files.keepBytes", "1073741824", Number { unit: " of bytes", min: 0, max: u64::MAX, zero: Some("to keep none") };
     /// The command of the [judge](../teams/judge.md) of mail to and from other people. Without one, a
     /// [flag](../teams/judge.md#read-the-flags) that suggests prompt injection means `hold`. The judge is off until the file
@@ -192,8 +192,8 @@ settings! {
     WEB_PUSH_LOCAL = "web.pushLocal", "false", Switch;
     /// The protocol of the [SCP server](../users/scp.md) that the daemon runs.
     SCP_SERVE = "scp.serve", r#""off""#, Words(&["off", "kyora-relay/1", "scp/1"]);
-    /// How long to keep read items. This, `retention.sentDays` and `retention.taskDays` each apply to other people's items only if you set it.
-    /// Otherwise those items [last as long as your chats](../users/deleting.md#how-long-agents-mail-is-kept).
+    /// How long to keep read items. This and the next periods each delete only if you set them.
+    /// Otherwise the items [last as long as your chats](../users/deleting.md#how-long-agents-mail-is-kept).
     READ_DAYS = "retention.readDays", "14", day_range(1);
     /// How long to keep items without a session.
     ORPHANED_DAYS = "retention.orphanedDays", "14", day_range(1);
@@ -203,9 +203,9 @@ settings! {
     SENT_TEXT = "retention.sentText", "true", Switch;
     /// How long to keep the records of tasks.
     TASK_DAYS = "retention.taskDays", "30", day_range(1);
-    /// How long to [keep chat messages](../users/chat.md#how-long-chats-are-kept). A new home gets 0, unless a host supervises it.
-    TRANSCRIPT_DAYS = "retention.transcriptDays", "30", Number { unit: " of days", min: 1, max: 365, zero: Some("for no limit") };
-    /// Where a new identity's private keys are stored. See [your keys](../users/access.md#your-keys).
+    /// How long to [keep chat messages](../users/chat.md#how-long-chats-are-kept). Under a supervising host, the default is 30.
+    TRANSCRIPT_DAYS = "retention.transcriptDays", "0", Number { unit: " of days", min: 1, max: 365, zero: Some("for no limit") };
+    /// Where a new identity's private keys are stored. Unless you set it, a typed `init` moves them to your desktop's keyring. See [your keys](../users/access.md#your-keys).
     IDENTITY_STORE = "identity.store", r#""file""#, Other("file, or keychain on macOS and Linux");
     /// Whether the keychain asks before every read.
     IDENTITY_PROMPT = "identity.prompt", "false", Switch;

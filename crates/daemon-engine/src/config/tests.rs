@@ -29,7 +29,7 @@ fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
         if !default.is_null() {
             // Any key of the judge turns it on.
             let (mut config, _) = read(file(key, default)).unwrap();
-            // A chosen limit differs from the default one only in needing no warning, or in covering other people's mail.
+            // A chosen limit differs from the default one only in that it deletes.
             let retention = &mut config.retention;
             for (limit, keeps) in [
                 ("readDays", &mut retention.keeps_read),
@@ -39,8 +39,6 @@ fn the_reader_checks_every_editable_setting_and_accepts_its_default() {
                 assert_eq!(std::mem::replace(keeps, true), !key.ends_with(limit), "{key}");
             }
             config.retention.keeps_orphaned = true;
-            config.retention.chats =
-                super::ChatRetention::Unset(config.retention.chats.days().unwrap());
             assert_eq!(DaemonConfig { judge: None, ..config }, DaemonConfig::default(), "{key}");
         }
     }

@@ -18,7 +18,7 @@ mod post;
 mod rate_limit;
 mod repair;
 pub(crate) mod resend;
-mod retention;
+pub(crate) mod retention;
 mod view;
 pub(crate) mod withdrawal;
 
@@ -58,9 +58,6 @@ pub(crate) use page::{read_page, truncate_to_fit};
 pub(crate) use post::{ChatMessageDraft, recipient_devices, write};
 pub(crate) use rate_limit::ChatRateLimits;
 pub(crate) use repair::{MemberListHint, repair};
-pub(crate) use retention::{
-    apply_retention, enforce_limit, enforced_days, on_mail_kept, request_retention,
-};
 pub(crate) use view::{
     ChannelNameCache, add_details, addressees, conversation, conversations, resolve_for_reading,
     resolve_for_writing, to_chat_line,
@@ -183,7 +180,7 @@ pub(crate) fn append_message(
     row.set_seq(lines::next_seq(cx.tx)?, is_read);
     lines::insert(cx.tx, &row, &fold_message(&row))?;
     if row.seq.is_multiple_of(BOUND_EVERY) {
-        enforce_limit(engine, cx, &row)?;
+        retention::measure(engine, cx, &row.person)?;
     }
     emit_message_change(&engine.ipc, cx, &row)?;
 
@@ -233,6 +230,6 @@ pub(crate) fn build_change_event(
     }))
 }
 
-/// The per-person limits are enforced once per this many messages, because counting scans all of a
+/// A person's messages are measured once per this many messages, because counting scans all of a
 /// person's messages. It is prime, because receipts and read marks take numbers in between.
 const BOUND_EVERY: u64 = 61;

@@ -17,15 +17,16 @@ use messaging_store::{PendingEffects, StoreError, StoreReader};
 
 use crate::access::permissions::relation_and_policy;
 use crate::engine::DaemonEngine;
+use crate::people::notices::{self, NewAlert};
 use crate::store::lines::ChatMessageRow;
+use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, FileToKeep};
 use references::FileReferences;
 
-/// The size of the largest file that is kept.
-pub const MAX_KEPT_FILE_BYTES: u64 = 10 << 20;
-
 /// The least that a file counts for, which limits the number of files.
 const MIN_CHARGED_BYTES: u64 = 64 << 10;
+
+const DAY_MS: u64 = 86_400_000;
 
 /// The shortest time between two comparisons with the database.
 const CHECK_INTERVAL_MS: u64 = 1_000;
@@ -62,13 +63,12 @@ impl KeptFileState {
 
     /// Lists the files of a message that are not kept.
     pub(crate) fn expiring_files(&self, row: &ChatMessageRow, now: Ms) -> Vec<FileExpiry> {
-        // A message that took this long was sent again, and its small files were uploaded again.
+        // A message that took this long was sent again, and its files were uploaded again.
         let was_resent = row.filed_at.since(row.at) > TTL_MS;
         let others = row.files.iter().enumerate().filter(|(_, file)| !self.contains(file.id));
         others
-            .map(|(index, file)| {
-                let is_renewed = was_resent && file.size <= MAX_KEPT_FILE_BYTES;
-                let uploaded_at = if is_renewed { row.filed_at } else { row.at };
+            .map(|(index, _)| {
+                let uploaded_at = if was_resent { row.filed_at } else { row.at };
                 let mut expiry = FileExpiry::default();
                 expiry.index = index;
                 expiry.at = uploaded_at.plus(TTL_MS);
@@ -80,7 +80,7 @@ impl KeptFileState {
 }
 
 impl DaemonEngine {
-    /// Starts keeping the chats' small files, given the id and size of those that are on disk.
+    /// Starts keeping the chats' files, given the id and size of those that are on disk.
     pub fn start_keeping_files(&mut self, on_disk: Vec<(FileId, u64)>) {
         self.kept_files.add(on_disk);
     }
@@ -173,6 +173,42 @@ fn choose_downloads(
     Ok(downloads)
 }
 
+/// Tells the person of each message with a file that will expire before this device has kept it,
+/// because it has no room or has failed for a day.
+pub(crate) fn alert_of_unkept(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    let state = &engine.kept_files;
+    // The person has chosen to keep none.
+    if engine.config.keep_file_bytes == 0 {
+        return Ok(());
+    }
+    for named in state.references.all.iter().filter(|named| !state.contains(named.file.id)) {
+        let has_room = state.downloads.contains(&named.file);
+        if (has_room && cx.wall().since(named.filed_at) < DAY_MS)
+            || !accepts_files_from(engine, cx.tx, &named.author, cx.wall())?
+        {
+            continue;
+        }
+
+        let cause = if has_room {
+            "could not be downloaded"
+        } else {
+            "does not fit into `files.keepBytes`"
+        };
+        let name = notices::verified_name(&engine.realm, &named.author);
+        let text = format!(
+            "A file from {name} {cause}, so it expires seven days after it was sent. To keep it, run `messaging read {} --save .`.",
+            named.message
+        );
+        // One alert a day for each person, however many files they send.
+        let source = format!("unkept_{}_{}", named.filed_at.0 / DAY_MS, named.author);
+        notices::alert(engine, cx, NewAlert::new(source, text, cx.wall()))?;
+    }
+    Ok(())
+}
+
 fn accepts_files_from(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
@@ -181,5 +217,6 @@ fn accepts_files_from(
 ) -> Result<bool, StoreError> {
     let Some((_, own)) = engine.own_device_and_person() else { return Ok(false) };
     let (relation, policy) = relation_and_policy(&engine.realm, view, &own, author, now)?;
-    Ok(relation != Relation::Stranger && policy.chat == EffectiveChat::Open)
+    Ok(relation != Relation::Stranger
+        && matches!(policy.chat, EffectiveChat::Open | EffectiveChat::Muted))
 }

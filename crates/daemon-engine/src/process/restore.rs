@@ -1,5 +1,5 @@
 //! Keeps off the access that a restored snapshot would give back, and tells the person about each
-//! approver, linked device, browser, share and offer.
+//! permission, approver, linked device, browser, share and offer.
 //! Spec: §8.2 "Backups"
 //!
 //! The person may have removed any of them since the snapshot, and nothing else records that.
@@ -145,6 +145,9 @@ fn turn_off_access(
         NewAlert::new(format!("restored_{}", cx.wall().0), text, cx.wall()),
     )?;
 
+    kv::set(cx.tx, kv::GRANTS_RESTORED, "1")?;
+    kv::set(cx.tx, kv::SNAPSHOT_RESTORED_AT, &cx.now.wall.0.to_string())?;
+    engine.consent.mark_due();
     if !send_grants::all(cx.tx)?.is_empty() {
         let text = "Since a restore, all that your agents write to untrusted people waits for you. See `messaging grant review`.";
         let source = format!("restored_send_{}", cx.wall().0);

@@ -112,6 +112,7 @@ pub(crate) fn run_due(
         engine.timers.postponed |= !may_expire;
         super::restore::finish_interrupted(engine, cx)?;
         notices::alert_failed_uploads(engine, cx)?;
+        crate::people::kept_files::alert_of_unkept(engine, cx)?;
         held_messages::notify_of_unconfirmed(engine, cx)?;
         outbox::release_future_retries(&mut engine.outbox, cx)?;
         kept::expire_sessions(engine, cx)?;
@@ -157,12 +158,16 @@ pub(crate) fn run_due(
     if engine.timers.retention <= now {
         engine.timers.retention = now.plus(RETENTION_MS);
         engine.consent.mark_due();
-        let own = engine.own_device().map(|own| &own.person);
-        let sweep_result = sweep::run(cx.tx, &engine.config.retention, own, cx.wall())?;
+        // A supervising host deletes the mail between the person's own agents.
+        let unkept =
+            if engine.has_host() { engine.own_device().map(|own| &own.person) } else { None };
+        let sweep_result = sweep::run(cx.tx, &engine.config.retention, unkept, cx.wall())?;
         engine.timers.record_batch(cx, &sweep_result);
-        chats::on_mail_kept(engine, cx, &sweep_result.kept_for)?;
+        for person in std::collections::BTreeSet::from_iter(&sweep_result.kept_for) {
+            chats::retention::measure(engine, cx, person)?;
+        }
         if !sweep_result.more {
-            chats::request_retention(engine.config.retention.chats, cx)?;
+            chats::retention::request_retention(engine.config.retention.chats, cx)?;
             kept::check_folders(cx)?;
         }
     }
@@ -176,7 +181,7 @@ pub(crate) fn sweep_chats(
     stored: ChatRetention,
 ) -> Result<(), StoreError> {
     if engine.clock.may_expire() {
-        let batch = chats::apply_retention(engine, cx, stored)?;
+        let batch = chats::retention::apply_retention(engine.config.retention.chats, stored, cx)?;
         engine.timers.record_batch(cx, &batch);
     }
     Ok(())

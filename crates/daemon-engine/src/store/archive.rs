@@ -120,6 +120,14 @@ pub(crate) fn list_cursors(
     Ok(cursors)
 }
 
+/// Returns these ids and those of their replies, for [`ArchiveFilter::ids`].
+pub(crate) fn ids_with_replies(view: &StoreReader<'_>, ids: &[Ulid]) -> Result<String, StoreError> {
+    let sql = "SELECT json_group_array(id) FROM (SELECT value AS id FROM json_each(?1)
+        UNION SELECT id FROM inbox WHERE reply_to IN (SELECT value FROM json_each(?1))
+        UNION SELECT id FROM sent WHERE reply_to IN (SELECT value FROM json_each(?1)))";
+    view.row(sql, [serde_json::json!(ids).to_string()], |row| row.get(0))?.ok_or(StoreError::Other)
+}
+
 /// Cuts a period off after the first `row_count` rows that a table has in it.
 fn shorten_period(
     view: &StoreReader<'_>,

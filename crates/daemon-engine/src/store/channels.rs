@@ -1,5 +1,5 @@
 //! `channels`: the channels that this device's person is in, and the ids of those they left
-//! (`channels_left`).
+//! (`channels_left`). One from which they were removed stays without members, so that they can read its messages.
 //! Spec: §6.8
 
 use std::collections::BTreeSet;
@@ -19,6 +19,13 @@ pub(crate) struct ChannelRow {
     pub(crate) created_at: Ms,
 }
 
+impl ChannelRow {
+    /// Whether the person was removed, and can only read its earlier messages.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.record.persons.is_empty()
+    }
+}
+
 const COLUMNS: &str = "id, name, creator, persons, local_name, created_at";
 
 fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
@@ -32,12 +39,12 @@ fn read(row: &Row<'_>) -> ColumnResult<ChannelRow> {
     Ok(ChannelRow { record, local: columns.parse_text()?, created_at: columns.ms()? })
 }
 
-/// Adds a channel, which this person may have left before.
+/// Adds a channel, which this person may have left before. A closed one keeps its local name.
 pub(crate) fn insert(tx: &mut StoreTx<'_>, row: &ChannelRow) -> Result<(), StoreError> {
     tx.execute("DELETE FROM channels_left WHERE id = ?1", params![row.record.id.as_str()])?;
     tx.execute(
         "INSERT INTO channels (id, name, creator, persons, local_name, created_at) VALUES (?1, \
-         ?2, ?3, ?4, ?5, ?6)",
+         ?2, ?3, ?4, ?5, ?6) ON CONFLICT (id) DO UPDATE SET name = ?2, creator = ?3, persons = ?4",
         params![
             row.record.id.as_str(),
             row.record.name.as_str(),
@@ -67,6 +74,16 @@ pub(crate) fn set_persons(
         params![record.id.as_str(), persons_to_json(&record.persons)?],
     )?;
     super::channel_members::forget_settled(tx, record)
+}
+
+/// Empties a channel's member list, after this person was removed. Its posts are no longer news for an agent.
+pub(crate) fn close(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    tx.execute("UPDATE channels SET persons = '[]' WHERE id = ?1", params![id.as_str()])?;
+    tx.execute(
+        "DELETE FROM news WHERE kind = 'line' AND EXISTS (SELECT 1 FROM lines WHERE lines.id = news.id AND room_id = ?1)",
+        params![id.as_str()],
+    )?;
+    super::channel_members::forget_channel(tx, id)
 }
 
 /// Deletes a channel.
@@ -123,14 +140,21 @@ pub(crate) fn unchosen_namesake(
     record: &ChannelRecord,
 ) -> Result<Option<ChannelRow>, StoreError> {
     let sql = format!(
-        "SELECT {COLUMNS} FROM channels WHERE name = ?2 AND id <> ?1 AND NOT chosen
-           AND NOT (SELECT chosen FROM channels WHERE id = ?1) LIMIT 1"
+        "SELECT {COLUMNS} FROM channels WHERE name = ?2 AND id <> ?1 AND NOT chosen AND persons <> '[]'
+           AND NOT (SELECT chosen OR persons = '[]' FROM channels WHERE id = ?1) LIMIT 1"
     );
     view.row(&sql, params![record.id.as_str(), record.name.as_str()], read)
 }
 
-/// Returns the channel with this id.
+/// Returns the channel with this id, if the person is in it.
 pub(crate) fn get(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<ChannelRow>, StoreError> {
+    Ok(get_even_closed(view, id)?.filter(|channel| !channel.is_closed()))
+}
+
+pub(crate) fn get_even_closed(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<ChannelRow>, StoreError> {
     view.row(&format!("SELECT {COLUMNS} FROM channels WHERE id = ?1"), params![id.as_str()], read)
 }
 

@@ -161,3 +161,19 @@ impl<'r, 's> ColumnReader<'r, 's> {
 pub(super) fn to_db_integer(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
+
+/// Returns the condition that `id` ends with a parameter of at least four characters. Each large table has an index for it.
+pub(super) fn id_ends_with(parameter: &str) -> String {
+    format!(
+        "substr(id, -4) = substr({parameter}, -4) AND substr(id, -length({parameter})) = {parameter}"
+    )
+}
+
+/// Selects the rows of `inbox` or `sent` whose id, or whose task's id, ends with `?1`.
+pub(super) fn mail_with_id_suffix(table: &str) -> String {
+    let matches = id_ends_with("?1");
+    format!(
+        "rowid IN (SELECT rowid FROM {table} WHERE {matches}
+           UNION ALL SELECT rowid FROM {table} WHERE task_id IN (SELECT id FROM tasks WHERE {matches}))"
+    )
+}

@@ -29,7 +29,8 @@ pub(crate) fn find(view: &StoreReader<'_>, suffix: &str) -> Result<Vec<FoundMess
     ] {
         let sql = format!(
             "SELECT DISTINCT id, coalesce(substr({text}, 1, 80), '') FROM {table}
-             WHERE id IN (SELECT id FROM {table} WHERE substr(id, -length(?1)) = ?1) AND {condition} LIMIT {MAX_FOUND}"
+             WHERE id IN (SELECT id FROM {table} WHERE {}) AND {condition} LIMIT {MAX_FOUND}",
+            super::columns::id_ends_with("?1")
         );
         let mut rows = view.rows(&sql, params![suffix], |row| {
             let mut columns = ColumnReader::of(row);
@@ -115,9 +116,9 @@ pub(crate) fn messages_of_task(
     view.rows(sql, params![task.as_str()], |row| ColumnReader::of(row).parse_text())
 }
 
-/// Whether a worker's record, which leads to its branch and its log, depends on a task.
+/// Whether a worker's record, which leads to its branch and its log, depends on a task. After `retention.taskDays` it may go.
 pub(crate) fn has_worker(view: &StoreReader<'_>, task: &Ulid) -> Result<bool, StoreError> {
-    Ok(view
-        .row("SELECT 1 FROM workers WHERE task = ?1", params![task.as_str()], |_| Ok(()))?
-        .is_some())
+    let sql = "SELECT 1 FROM workers WHERE task = ?1
+                 AND NOT EXISTS (SELECT 1 FROM kept_mail WHERE source = 'tasks' AND id = ?1)";
+    Ok(view.row(sql, params![task.as_str()], |_| Ok(()))?.is_some())
 }

@@ -191,13 +191,17 @@ pub(crate) fn reviews(view: &StoreReader<'_>) -> Result<Vec<LapsedGrantRow>, Sto
     Ok(lapsed.into_iter().filter(|lapsed| !lapsed.said.levels.is_empty()).collect())
 }
 
-/// Removes a subject from the review list if this grant is newer than the lapsed one.
+/// Removes a subject from the review list if this grant is newer than the lapsed one, or is that grant again.
 pub(crate) fn remove_from_review(
     tx: &mut StoreTx<'_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
     let held = last_lapsed(tx, &grant.subject)?;
-    if held.is_some_and(|held| (grant.ts, grant.id) > (held.ts, held.id)) {
+    let is_settled = held.is_some_and(|held| {
+        let order = (grant.ts, grant.id).cmp(&(held.ts, held.id));
+        order.is_gt() || (order.is_eq() && grant.levels().widening() == held.levels)
+    });
+    if is_settled {
         tx.execute(
             "DELETE FROM grant_review WHERE subject = ?1",
             params![subject_key(&grant.subject)],

@@ -337,6 +337,21 @@ pub(crate) fn page(
     )
 }
 
+/// Returns those of the items that [`page`] lists whose id, or whose task's id, ends with `suffix`.
+pub(crate) fn with_id_suffix(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    suffix: &str,
+    limit: usize,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox WHERE {} AND +session_id = ?2
+           AND +stage IN ('delivered', 'handed_to_agent', 'read', 'rejected') ORDER BY +seq DESC LIMIT ?3",
+        super::columns::mail_with_id_suffix("inbox")
+    );
+    view.rows(&sql, params![suffix, session.0, i64::try_from(limit).unwrap_or(i64::MAX)], read)
+}
+
 /// Whether a session has an unread item that arrived after this time.
 pub(crate) fn has_unread_since(
     view: &StoreReader<'_>,

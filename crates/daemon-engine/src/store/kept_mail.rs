@@ -1,4 +1,4 @@
-//! `kept_mail`: the mail and tasks, exchanged with other people, that have outlived the limits for mail and now age like chats.
+//! `kept_mail`: the mail and tasks that have outlived the limits for mail and now age like chats.
 //! Spec: §8.5
 //!
 //! They stay in their own tables. They are only a record, and no longer give anybody a right to reply.
@@ -46,29 +46,31 @@ impl MailTable {
 }
 
 /// Deletes or keeps up to `limit` rows of each kind that have reached their limit. Returns their
-/// number, and adds the people whose mail it kept to `persons`.
+/// number, and adds the people whose mail it kept to `persons`. Unless `is_full`, it looks only at the unread mail of ended
+/// sessions, because the other conditions read all kept mail.
 pub(super) fn expire(
     tx: &mut StoreTx<'_>,
     config: &RetentionConfig,
-    own: Option<&PersonId>,
+    unkept: Option<&PersonId>,
+    is_full: bool,
     now: Ms,
     limit: u32,
     persons: &mut Vec<PersonId>,
 ) -> Result<usize, StoreError> {
     let mut count = 0;
-    for (table, days, keeps, condition) in [
-        (
-            MailTable::Inbox,
-            config.read_days,
-            config.keeps_read,
-            "stage = 'read' AND read_at <= ?1 AND withheld IS NULL",
-        ),
+    let rules = [
         (
             MailTable::Inbox,
             config.orphaned_days,
             config.keeps_read && config.keeps_orphaned,
             "stage <> 'read' AND withheld IS NULL AND session_id IN (SELECT id FROM sessions \
              WHERE closed_at <= ?1)",
+        ),
+        (
+            MailTable::Inbox,
+            config.read_days,
+            config.keeps_read,
+            "stage = 'read' AND read_at <= ?1 AND withheld IS NULL",
         ),
         (
             MailTable::Sent,
@@ -89,7 +91,10 @@ pub(super) fn expire(
             "updated_at <= ?1
                AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_FAILED', 'TASK_STATE_CANCELED', 'TASK_STATE_REJECTED')",
         ),
-    ] {
+    ];
+    for (table, days, keeps, condition) in
+        rules.into_iter().take(if is_full { rules.len() } else { 1 })
+    {
         let name = table.name();
         let sql = format!(
             "SELECT rowid, id, {} FROM {name} WHERE {condition}
@@ -108,7 +113,7 @@ pub(super) fn expire(
         count += rows.len();
 
         for (rowid, id, person) in rows {
-            match person.filter(|person| keeps && Some(person) != own) {
+            match person.filter(|person| keeps && Some(person) != unkept) {
                 Some(person) => {
                     keep(tx, table, rowid, now)?;
                     persons.push(person);
@@ -135,27 +140,18 @@ fn keep(tx: &mut StoreTx<'_>, table: MailTable, rowid: i64, now: Ms) -> Result<(
         [rowid],
     )?;
 
-    let sql = match table {
-        MailTable::Inbox => {
-            let sql = "SELECT id, stage <> 'read' FROM inbox WHERE rowid = ?1";
-            let item = tx.row(sql, [rowid], |row| {
-                let mut columns = ColumnReader::of(row);
-                Ok((columns.text()?.parse::<Ulid>(), columns.flag()?))
-            })?;
-            let Some((Ok(id), is_unread)) = item else { return Ok(()) };
-            // Its session may be resumed, and an old instruction must not run then.
-            if is_unread {
-                inbox::apply(tx, &id, ItemEvent::Excluded(now))?;
-            }
-            return inbox::apply(tx, &id, ItemEvent::Archived);
-        }
-        MailTable::Sent => return Ok(()),
-        MailTable::Tasks => {
-            "DELETE FROM workers WHERE task = (SELECT id FROM tasks WHERE rowid = ?1 AND role = \
-             'executor')"
-        }
-    };
-    tx.execute(sql, [rowid]).map(drop)
+    let MailTable::Inbox = table else { return Ok(()) };
+    let sql = "SELECT id, stage <> 'read' FROM inbox WHERE rowid = ?1";
+    let item = tx.row(sql, [rowid], |row| {
+        let mut columns = ColumnReader::of(row);
+        Ok((columns.text()?.parse::<Ulid>(), columns.flag()?))
+    })?;
+    let Some((Ok(id), is_unread)) = item else { return Ok(()) };
+    // Its session may be resumed, and an old instruction must not run then.
+    if is_unread {
+        inbox::apply(tx, &id, ItemEvent::Excluded(now))?;
+    }
+    inbox::apply(tx, &id, ItemEvent::Archived)
 }
 
 /// Forgets the entries whose row was deleted.
@@ -187,12 +183,12 @@ pub(crate) fn oldest_time(view: &StoreReader<'_>) -> Result<Option<Ms>, StoreErr
         .flatten())
 }
 
-/// Reads `source, id, bytes`.
-fn read(row: &Row<'_>) -> ColumnResult<(MailTable, Ulid, u64)> {
+/// Reads `source, id`.
+fn read(row: &Row<'_>) -> ColumnResult<(MailTable, Ulid)> {
     let mut columns = ColumnReader::of(row);
     let table =
         columns.variant(|name| MailTable::ALL.into_iter().find(|table| table.name() == name))?;
-    Ok((table, columns.parse_text()?, columns.count()?))
+    Ok((table, columns.parse_text()?))
 }
 
 fn forget(tx: &mut StoreTx<'_>, table: MailTable, id: &Ulid) -> Result<(), StoreError> {
@@ -209,40 +205,20 @@ pub(crate) fn forget_old(
     before: Ms,
     limit: usize,
 ) -> Result<usize, StoreError> {
-    let sql = "SELECT source, id, bytes FROM kept_mail WHERE at <= ?1 LIMIT ?2";
+    let sql = "SELECT source, id FROM kept_mail WHERE at <= ?1 LIMIT ?2";
     let rows = tx.rows(sql, params![before.as_i64(), to_db_integer(limit as u64)], read)?;
-    for (table, id, _) in &rows {
+    for (table, id) in &rows {
         forget(tx, *table, id)?;
     }
     Ok(rows.len())
 }
 
-/// Deletes a person's oldest mail until it fits into `limit` beside their `chats`, and returns the total of both before that.
-pub(crate) fn trim_to_limits(
-    tx: &mut StoreTx<'_>,
-    person: &str,
-    chats: ChatUsage,
-    limit: ChatUsage,
-) -> Result<ChatUsage, StoreError> {
-    let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM kept_mail WHERE person = ?1";
-    let total = tx
-        .row(sql, [person], |row| {
-            let mut columns = ColumnReader::of(row);
-            Ok(ChatUsage {
-                messages: chats.messages + columns.count()?,
-                bytes: chats.bytes + columns.count()?,
-            })
-        })?
-        .unwrap_or(chats);
-
-    let oldest = "SELECT source, id, bytes FROM kept_mail WHERE person = ?1 ORDER BY at LIMIT 1";
-    let mut left = total;
-    while left.exceeds(limit)
-        && let Some((table, id, bytes)) = tx.row(oldest, [person], read)?
-    {
-        forget(tx, table, &id)?;
-        left.messages -= 1;
-        left.bytes -= bytes;
-    }
-    Ok(total)
+/// Measures the mail from a person, and the tasks exchanged with them.
+pub(crate) fn usage(view: &StoreReader<'_>, person: &PersonId) -> Result<ChatUsage, StoreError> {
+    let sql = "SELECT count(*), coalesce(sum(bytes), 0) FROM kept_mail WHERE person = ?1 AND source <> 'sent'";
+    let usage = view.row(sql, [person.as_str()], |row| {
+        let mut columns = ColumnReader::of(row);
+        Ok(ChatUsage { messages: columns.count()?, bytes: columns.count()? })
+    })?;
+    Ok(usage.unwrap_or_default())
 }

@@ -29,6 +29,12 @@ pub(crate) const OFFER: &str = "offer.";
 pub(crate) const AGENT_LIST: &str = "grant.agents.";
 /// Set only in a snapshot, until a daemon opens it. Lists the home's feature files, separated by spaces.
 pub(crate) const SNAPSHOT: &str = "snapshot";
+/// Set after a restore, until the permissions that it brought back have been moved to the review list.
+pub(crate) const GRANTS_RESTORED: &str = "grants.restored";
+/// When a sweep last looked at all kept mail.
+pub(crate) const FULL_SWEEP_AT: &str = "sweep.full_at";
+/// When this database was last restored from a snapshot.
+pub(crate) const SNAPSHOT_RESTORED_AT: &str = "snapshot.restored_at";
 /// A snapshot's [`APPROVERS`].
 pub(crate) const SNAPSHOT_APPROVERS: &str = "snapshot.approvals.approvers";
 /// A snapshot's [`BROWSERS`].
@@ -37,18 +43,18 @@ pub(crate) const SNAPSHOT_BROWSERS: &str = "snapshot.web.browsers";
 pub(crate) const PRESENCE_SEQ: &str = "presence.seq";
 /// When the last presence was sent. Unlike its number, this follows a clock that is set back.
 pub(crate) const PRESENCE_SENT_AT: &str = "presence.sent_at";
-/// The prefix of the sessions that one of the person's devices leaves out of its presence, as JSON. Its id follows.
-pub(crate) const UNLISTED: &str = "presence.unlisted.";
-/// The prefix of the hash of the last such list that was sent to a device.
-pub(crate) const UNLISTED_SENT: &str = "presence.unlisted_sent.";
+/// The prefix of the state that another of the person's devices has sent besides its presence, as JSON. Its id follows.
+pub(crate) const OWN_STATE: &str = "presence.own_state.";
+/// The prefix of the hash of the last such state that was sent to a device.
+pub(crate) const OWN_STATE_SENT: &str = "presence.own_state_sent.";
 /// The active divergence alarms, as a JSON list.
 pub(crate) const DIVERGENCE: &str = "divergence";
 /// The sequence number of the latest change to the person's conversations.
 pub(crate) const CHAT_SEQ: &str = "chat.seq";
 /// The sequence number of the latest local channel deletion.
 pub(crate) const CHAT_DELETED_SEQ: &str = "chat.deleted_seq";
-/// When the person was told that the default retention will delete their chats.
-pub(crate) const CHAT_WARNED_AT: &str = "chat.warned_at";
+/// The prefix of a mark that a person's messages are near their size limit. The person's id follows.
+pub(crate) const NEAR_LIMIT: &str = "chat.near_limit.";
 /// The time before which no scheduled key rotation starts.
 pub(crate) const ROTATION_POSTPONED_UNTIL: &str = "rotation.postponed_until";
 /// The members that have moved to the team's new relay, as JSON.
@@ -71,8 +77,6 @@ pub(crate) const SEARCH_SEQ_PREFIX: &str = "search.12.";
 pub(crate) const SEARCH_SEQ_PREFIX_11: &str = "search.";
 /// Set while the write-ahead log may hold a deleted message.
 pub(crate) const ERASED: &str = "store.erased";
-/// Set in an upgraded home until its person is told that mail is kept longer.
-pub(crate) const MAIL_UPGRADED: &str = "mail.upgraded";
 /// Set in an upgraded home until the permissions that relied on the guard of tool calls have been taken back.
 pub(crate) const GUARD_REMOVED: &str = "guard.removed";
 /// The sequence number of the last card that this device signed.

@@ -28,7 +28,7 @@ use crate::access::Permit;
 
 pub(crate) use deletion::{
     ChatUsage, deleted_from, dms_with_deletions, erase, forget_left, forget_old, forget_room,
-    oldest_time, trim_to_limits, usage,
+    oldest_time, usage,
 };
 pub(crate) use pages::{
     ChatPageStart, ChatSelection, changed_after, count_copies, for_each_change, has_copies,

@@ -1,6 +1,8 @@
 //! `presence`: the latest presence of each other device, online or not.
 //! Spec: §6.5
 
+use std::collections::BTreeSet;
+
 use messaging_core::bounded::List;
 use messaging_core::ids::{Hash, MachineId, PersonId};
 use messaging_core::limits::PRESENCE_SESSIONS;
@@ -20,15 +22,21 @@ pub(crate) struct PresenceRow {
     pub(crate) body: PresencePayload,
 }
 
-/// The sessions that one of the person's devices has left out of the presence with this number.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct UnlistedSessions {
+/// What one of the person's devices tells the others, besides the presence with this number.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct OwnState {
     pub(crate) seq: u64,
+    /// The sessions that the presence leaves out.
     pub(crate) sessions: List<PresenceSession, 0, PRESENCE_SESSIONS>,
+    /// The devices that the person has confirmed.
+    pub(crate) confirmed: BTreeSet<MachineId>,
+    /// When the device was last restored from a backup, or 0.
+    #[serde(rename = "restoredAt")]
+    pub(crate) restored_at: u64,
 }
 
 const COLUMNS: &str =
-    "device, person, body, (SELECT value FROM kv WHERE key = 'presence.unlisted.' || device)";
+    "device, person, body, (SELECT value FROM kv WHERE key = 'presence.own_state.' || device)";
 
 /// Reads a row, with the device's unlisted sessions. An unreadable presence from a newer version counts as absent, since the next one
 /// arrives within a minute.
@@ -41,7 +49,7 @@ fn read(row: &Row<'_>) -> ColumnResult<Option<PresenceRow>> {
     };
 
     let unlisted = row.get::<_, Option<String>>(3)?;
-    if let Some(Ok(unlisted)) = unlisted.as_deref().map(serde_json::from_str::<UnlistedSessions>) {
+    if let Some(Ok(unlisted)) = unlisted.as_deref().map(serde_json::from_str::<OwnState>) {
         let mut sessions = body.sessions.into_vec();
         for session in unlisted.sessions.into_vec() {
             if sessions.iter().all(|listed| listed.agent != session.agent) {
@@ -131,37 +139,42 @@ pub(crate) fn put(
 /// Deletes a removed device's presence.
 pub(crate) fn delete(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM presence WHERE device = ?1", params![device.as_str()])?;
-    kv::delete(tx, &format!("{}{device}", kv::UNLISTED))?;
-    set_sent_unlisted(tx, device, None)
+    kv::delete(tx, &format!("{}{device}", kv::OWN_STATE))?;
+    set_sent_own_state(tx, device, None)
 }
 
-/// Replaces a device's unlisted sessions, unless later ones are stored.
-pub(crate) fn put_unlisted(
+pub(crate) fn own_state(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<Option<OwnState>, StoreError> {
+    let text = kv::get(view, &format!("{}{device}", kv::OWN_STATE))?;
+    text.map(|text| serde_json::from_str(&text).or(Err(StoreError::Corrupt))).transpose()
+}
+
+pub(crate) fn put_own_state(
     tx: &mut StoreTx<'_>,
     device: &MachineId,
-    list: &UnlistedSessions,
+    state: &OwnState,
 ) -> Result<(), StoreError> {
-    let sql = "INSERT INTO kv (key, value) VALUES (?1 || ?2, ?3)
-               ON CONFLICT (key) DO UPDATE SET value = ?3 WHERE value ->> 'seq' < ?3 ->> 'seq'";
-    let text = serde_json::to_string(list).or(Err(StoreError::Other))?;
-    tx.execute(sql, params![kv::UNLISTED, device.as_str(), text]).map(drop)
+    let text = serde_json::to_string(state).or(Err(StoreError::Other))?;
+    kv::set(tx, &format!("{}{device}", kv::OWN_STATE), &text)
 }
 
-/// Returns the hash of the unlisted sessions that a device was last sent, unless there were none.
-pub(crate) fn sent_unlisted(
+/// Returns the hash of the state that a device was last sent, unless it was empty.
+pub(crate) fn sent_own_state(
     view: &StoreReader<'_>,
     device: &MachineId,
 ) -> Result<Option<Hash>, StoreError> {
-    let text = kv::get(view, &format!("{}{device}", kv::UNLISTED_SENT))?;
+    let text = kv::get(view, &format!("{}{device}", kv::OWN_STATE_SENT))?;
     text.map(|text| text.parse().or(Err(StoreError::Corrupt))).transpose()
 }
 
-pub(crate) fn set_sent_unlisted(
+pub(crate) fn set_sent_own_state(
     tx: &mut StoreTx<'_>,
     device: &MachineId,
     digest: Option<Hash>,
 ) -> Result<(), StoreError> {
-    let key = format!("{}{device}", kv::UNLISTED_SENT);
+    let key = format!("{}{device}", kv::OWN_STATE_SENT);
     match digest {
         Some(digest) => kv::set(tx, &key, digest.as_str()),
         None => kv::delete(tx, &key),

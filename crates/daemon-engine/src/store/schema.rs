@@ -415,8 +415,6 @@ CREATE TABLE IF NOT EXISTS kept_mail (
   source TEXT NOT NULL, id TEXT NOT NULL, person TEXT NOT NULL, bytes INTEGER NOT NULL, at INTEGER NOT NULL, PRIMARY KEY (source, id)
 ) STRICT, WITHOUT ROWID;
 CREATE INDEX IF NOT EXISTS kept_mail_person ON kept_mail(person, at, bytes);
-INSERT OR IGNORE INTO kv SELECT 'mail.upgraded', '1' FROM kv
-  WHERE key = 'schema' AND CAST(value AS INTEGER) < 11 AND EXISTS (SELECT 1 FROM kv WHERE key = 'identity.machine');
 ";
 
 const DELETIONS: &str = "

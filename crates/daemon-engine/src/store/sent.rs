@@ -306,6 +306,21 @@ pub(crate) fn page(
     )
 }
 
+/// Returns the messages that a session sent to agents whose id, or whose task's id, ends with `suffix`.
+pub(crate) fn with_id_suffix(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    suffix: &str,
+    limit: usize,
+) -> Result<Vec<SentRow>, StoreError> {
+    let sql = format!(
+        "SELECT {COLUMNS} FROM sent WHERE {} AND +session_id = ?2 AND type = 'message' AND to_agent IS NOT NULL
+           AND coalesce(first_copy, id) = id ORDER BY +ts DESC LIMIT ?3",
+        super::columns::mail_with_id_suffix("sent")
+    );
+    view.rows(&sql, params![suffix, session.0, i64::try_from(limit).unwrap_or(i64::MAX)], read)
+}
+
 /// Returns the follow-ups that a local session sent for a task, newest first.
 pub(crate) fn follow_ups(
     view: &StoreReader<'_>,

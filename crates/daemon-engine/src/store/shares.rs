@@ -38,6 +38,12 @@ pub(crate) fn policy(
     Ok(view.row(sql, params![session.0], |row| ColumnReader::of(row).json_or_none())?.flatten())
 }
 
+/// Whether any share that is on lists a person by name.
+pub(crate) fn lists_by_name(view: &StoreReader<'_>, person: &PersonId) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM sessions, json_each(share, '$.askers.people') WHERE closed_at IS NULL AND json_each.key = ?1";
+    Ok(view.row(sql, [person.as_str()], |_| Ok(()))?.is_some())
+}
+
 pub(crate) fn set_policy(
     tx: &mut StoreTx<'_>,
     session: SessionId,

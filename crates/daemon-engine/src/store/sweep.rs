@@ -5,7 +5,7 @@ use messaging_core::ids::PersonId;
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreTx, params};
 
-use super::{causal_budget, kept_mail, mail_index, sent_text};
+use super::{causal_budget, kept_mail, kv, mail_index, sent_text};
 use crate::config::RetentionConfig;
 
 /// The result of one slice.
@@ -22,16 +22,27 @@ pub(crate) struct SweepBatchResult {
 /// Deletes one slice of expired rows: at most [`SLICE`] per table, moving to the next table only
 /// when the previous ones are done.
 ///
-/// Unread items of a live or kept session, and open tasks, are never deleted by age.
+/// Unread items of a live or kept session, and open tasks, are never deleted by age. Other mail is kept as chats are,
+/// unless the person has set a period for it, or it was exchanged with `unkept`.
 pub(crate) fn run(
     tx: &mut StoreTx<'_>,
     keep: &RetentionConfig,
-    own: Option<&PersonId>,
+    unkept: Option<&PersonId>,
     now: Ms,
 ) -> Result<SweepBatchResult, StoreError> {
     let cutoff_for_days = |days: u16| now.minus(u64::from(days) * DAY_MS);
     let mut batch_result = SweepBatchResult::default();
-    let expired_count = kept_mail::expire(tx, keep, own, now, SLICE, &mut batch_result.kept_for)?;
+    // With the default settings no mail is deleted, so the steps that read all of it can wait for some days.
+    let keeps_all = keep.keeps_read
+        && keep.keeps_sent
+        && keep.keeps_tasks
+        && keep.chats.days().is_none()
+        && unkept.is_none();
+    let last_full = Ms(kv::get_number(tx, kv::FULL_SWEEP_AT)?);
+    let is_full = !keeps_all || last_full > now || now.since(last_full) >= FULL_SWEEP_MS;
+
+    let expired_count =
+        kept_mail::expire(tx, keep, unkept, is_full, now, SLICE, &mut batch_result.kept_for)?;
     batch_result.record_deleted(expired_count);
     if batch_result.more {
         return Ok(batch_result);
@@ -97,7 +108,6 @@ pub(crate) fn run(
     }
 
     // Delete the rows that were orphaned by the deletions above.
-    kept_mail::prune(tx)?;
     batch_result.record_deleted(tx.execute(
         "DELETE FROM workers WHERE session_id IN (
            SELECT session_id FROM workers WHERE NOT EXISTS (
@@ -115,13 +125,20 @@ pub(crate) fn run(
         params![SLICE],
     )?);
 
-    batch_result.record_deleted(sent_text::delete_orphaned(tx, SLICE)?);
-    batch_result.record_deleted(mail_index::prune_deleted(tx, SLICE)?);
     batch_result.record_deleted(causal_budget::delete_older_than(
         tx,
         cutoff_for_days(keep.sent_days),
         SLICE,
     )?);
+
+    if is_full {
+        kept_mail::prune(tx)?;
+        batch_result.record_deleted(sent_text::delete_orphaned(tx, SLICE)?);
+        batch_result.record_deleted(mail_index::prune_deleted(tx, SLICE)?);
+        if keeps_all && !batch_result.more {
+            kv::set(tx, kv::FULL_SWEEP_AT, &now.0.to_string())?;
+        }
+    }
     Ok(batch_result)
 }
 
@@ -136,6 +153,7 @@ impl SweepBatchResult {
 /// How long notifications are kept if chats are kept for good.
 const NOTICE_DAYS: u16 = 30;
 const DAY_MS: u64 = 86_400_000;
+const FULL_SWEEP_MS: u64 = 7 * DAY_MS;
 /// The maximum rows of one table deleted per turn, so that a large backlog does not block other
 /// work for long.
 const SLICE: u32 = 500;

@@ -26,6 +26,9 @@ pub struct HoldReasons {
     /// Whether an agent wrote it in a run without a window.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub headless: bool,
+    /// Whether it comes from a device under the person's own name that they have not confirmed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
 }
 
 /// Why the daemon has stopped a message that would otherwise need no approval, or had one.

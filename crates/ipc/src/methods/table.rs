@@ -405,6 +405,8 @@ macro_rules! for_each_method {
                 $crate::params::consent::RevokeApproval => $crate::results::request::RevokedApprovals, request::revoke, "ours, §6.9";
             GrantSendSet "grant.send.set" [Human] Local Free Grant Any Device
                 $crate::held::SetSendGrant => $crate::results::Done, grant::set_send, "ours, §11";
+            DeviceConfirm "device.confirm" [Human] Local Free Grant Any Device
+                $crate::params::device::ConfirmDevice => $crate::results::Done, device::confirm, "ours, §4";
         }
     };
 }

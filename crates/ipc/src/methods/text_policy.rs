@@ -69,7 +69,7 @@ impl Method {
             | Self::DeviceRemovePreview | Self::IdentityReplacePreview | Self::DirectoryErasePreview
             | Self::ChannelCreate | Self::ChannelInvite | Self::ChannelLeave | Self::ChannelRemove
             | Self::DaemonStop | Self::DaemonWoke | Self::PersonAttached | Self::DaemonSnapshot
-            | Self::WakeArm | Self::WakeDisarm | Self::DeviceList | Self::DeviceRemove
+            | Self::WakeArm | Self::WakeDisarm | Self::DeviceList | Self::DeviceConfirm | Self::DeviceRemove
             | Self::DeviceLink | Self::DeviceLogin | Self::DeviceLoginStatus
             | Self::DeviceLoginCancel | Self::DeviceApprove | Self::IdentityRotateEnc
             | Self::IdentityReplace | Self::DirectoryErase | Self::DirectoryFind

@@ -2,11 +2,12 @@
 //! device. These methods are extensions of this implementation.
 //! Spec: §8.2
 
+use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use super::Params;
-use crate::scalars::{Count, Str, Target};
+use crate::scalars::{Count, List, Str, Target};
 
 /// Searches received and sent mail by its text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,6 +56,9 @@ crate::latest::grown_params! {
         /// Includes the copies from linked devices. Only the person's clients may ask for them.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         pub copies: bool,
+        /// Only the mail with these ids, and the replies to it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        pub questions: Option<List<Ulid, 1, 200>>,
     }
 }
 

@@ -29,6 +29,17 @@ pub struct Bind {
 
 impl Params for Bind {}
 
+/// Confirms that a team's device belongs to the person whose name it has.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmDevice {
+    /// The device.
+    pub device: MachineId,
+}
+
+impl Params for ConfirmDevice {}
+
 /// Shows the details of a link request before it is approved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

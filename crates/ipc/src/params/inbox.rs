@@ -6,7 +6,7 @@ use messaging_core::ids::Ulid;
 use serde::{Deserialize, Serialize};
 
 use super::keyed;
-use crate::scalars::{Count, List, SessionKey};
+use crate::scalars::{Count, List, SessionKey, Str};
 use crate::shapes::EntryCursor;
 
 /// Lists the inbox, newest first.
@@ -22,6 +22,10 @@ pub struct ListItems {
     /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 50>,
+    /// Lists only the items whose id, or whose task's id, ends with this. The other filters then do not apply. An extension
+    /// of this implementation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id_suffix: Option<Str<4, 26>>,
     /// Lists only items older than this entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,
@@ -69,7 +73,7 @@ pub struct Ack {
 /// implementation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ListSent {
     /// The session.
     pub key: SessionKey,
@@ -79,6 +83,9 @@ pub struct ListSent {
     /// The maximum number of results.
     #[serde(default)]
     pub limit: Count<1, 200, 50>,
+    /// Lists only the messages whose id, or whose task's id, ends with this. The other filters then do not apply.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id_suffix: Option<Str<4, 26>>,
     /// Lists only messages older than this entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,

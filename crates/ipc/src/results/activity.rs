@@ -153,4 +153,22 @@ pub struct Attention {
     /// The open exchanges: the oldest 20 for each person and state, and 500 in all. An older daemon omits this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub exchanges: Option<Vec<OpenExchange>>,
+    /// The devices that wait for `device.confirm`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<UnconfirmedDevice>,
+}
+
+/// A device that somebody else has invited under the person's name, or under that of a colleague whom they trust.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct UnconfirmedDevice {
+    /// Its id.
+    pub device: MachineId,
+    /// The name that it has.
+    pub person: PersonId,
+    /// Its label.
+    pub label: Label,
+    /// Whether that is the person's own name.
+    pub has_own_name: bool,
 }

@@ -340,7 +340,7 @@ pub(super) fn store_change_notice(
     text: String,
 ) -> Result<(), StoreError> {
     let person = by.person.clone();
-    let is_own = engine.own_device_and_person().is_some_and(|(_, own)| own == person);
+    let is_own = engine.rules(cx).is_own_device(&by.machine);
     let line = NewChatMessage {
         files: Vec::new(),
         id,
@@ -409,12 +409,21 @@ pub(crate) fn apply_remote_op(
     let text = match verdict {
         Verdict::Post => return Ok(Err(Code::InvalidRequest)),
         Verdict::Deleted => {
-            if let Some(held) = &held {
-                delete_left_channel(&engine.ipc, cx, held, &author, changed_at)?;
+            // Only the person's own choice deletes their messages.
+            if let Some(held) = &held
+                && engine.rules(cx).is_own_device(&sender.machine)
+            {
+                return delete_left_channel(&engine.ipc, cx, held, &author, changed_at).map(Ok);
             }
-            return Ok(Ok(()));
+            channels::close(cx.tx, &conv.id)?;
+            channels::record_departure(cx.tx, &conv.id, changed_at, cx.now.wall.plus(FORGET_MS))?;
+            match conv.op {
+                ChannelOp::Leave => format!("{author_name} left, on {}", sender.label),
+                _ => format!("{author_name} removed {}", engine.realm.display_name(&own)),
+            }
         }
         Verdict::Created { record, local } => {
+            let local = channels::local_name(cx.tx, &record.id)?.unwrap_or(local);
             // If the sender did not create the channel, then sending its record to this person
             // amounts to an invitation.
             let text = if record.creator == author && !hint.repeated && left_at.is_none() {

@@ -85,7 +85,7 @@ pub(crate) fn write(
     let device = active_member.me.machine;
     let label = active_member.me.label.clone();
 
-    let (targets, conv) = match draft.room {
+    let (mut targets, conv) = match draft.room {
         RoomKey::Dm(person) => {
             let conversation_metadata =
                 draft.asks.then(|| jcs::to_value(&Conv::Request {})).transpose()?;
@@ -99,6 +99,10 @@ pub(crate) fn write(
             (recipient_devices(engine, &channel_row.record.persons), Some(conv))
         }
     };
+    // A channel's other members send their posts to a device that is not confirmed, so only `me` is kept from it.
+    if matches!(draft.room, RoomKey::Dm(_)) {
+        targets.retain(|to| to.person != own_person || engine.realm.is_confirmed(&to.device));
+    }
     let other_persons: BTreeSet<PersonId> = targets
         .iter()
         .map(|to| &to.person)

@@ -71,13 +71,17 @@ pub(crate) fn resolve_for_writing(
             None => realm::unknown_person_error(),
         }),
         Room::Channel(name) => match channels::by_local_name(view, name)? {
+            Some(held) if held.is_closed() => Err(CallError::refused(
+                Code::Forbidden,
+                "you were removed from this channel, so you can only read its earlier messages",
+            )),
             Some(held) => Ok(RoomKey::Channel(held.record.id)),
             None => Err(CallError::refused(Code::NotFound, "unknown channel")),
         },
     }
 }
 
-/// Resolves a conversation for reading, including one with a person who has left.
+/// Resolves a conversation for reading, including one with a person who has left, and a closed channel.
 ///
 /// Errors: as [`resolve_for_writing`].
 pub(crate) fn resolve_for_reading(
@@ -93,6 +97,11 @@ pub(crate) fn resolve_for_reading(
         {
             return Ok(key);
         }
+    }
+    if let Room::Channel(name) = room
+        && let Some(channel) = channels::by_local_name(view, name)?
+    {
+        return Ok(RoomKey::Channel(channel.record.id));
     }
     resolve_for_writing(realm, view, room)
 }
@@ -227,7 +236,7 @@ pub(crate) fn conversation(
 ) -> Result<Option<ConversationView>, StoreError> {
     let channel = match key {
         RoomKey::Dm(_) => None,
-        RoomKey::Channel(id) => match channels::get(view, id)? {
+        RoomKey::Channel(id) => match channels::get_even_closed(view, id)? {
             Some(row) => Some(row),
             None => return Ok(None),
         },

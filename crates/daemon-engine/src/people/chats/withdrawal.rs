@@ -13,7 +13,7 @@ use messaging_store::StoreError;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{NewChatMessage, deletion, emit_message_change, enforce_limit, fold_message};
+use super::{NewChatMessage, deletion, emit_message_change, fold_message, retention};
 use crate::access::Permit;
 use crate::engine::DaemonEngine;
 use crate::realm::{RealmDevice, RealmState};
@@ -122,7 +122,7 @@ fn store_note(
     lines::insert(cx.tx, &note, &fold_message(&note))?;
     lines::advance_cursor(cx.tx, &note.room)?;
     if note.seq.is_multiple_of(super::BOUND_EVERY) {
-        enforce_limit(engine, cx, &note)?;
+        retention::measure(engine, cx, &note.person)?;
     }
     emit_message_change(&engine.ipc, cx, &note)
 }

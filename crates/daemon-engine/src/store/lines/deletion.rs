@@ -22,12 +22,6 @@ pub(crate) struct ChatUsage {
     pub(crate) bytes: u64,
 }
 
-impl ChatUsage {
-    pub(crate) const fn exceeds(self, limit: Self) -> bool {
-        self.messages > limit.messages || self.bytes > limit.bytes
-    }
-}
-
 /// Selects the rows whose numbers are in the JSON list `?1`.
 const LISTED: &str = "seq IN (SELECT value FROM json_each(?1))";
 
@@ -229,31 +223,4 @@ pub(crate) fn usage(
         Ok(ChatUsage { messages: columns.count()?, bytes: columns.count()? })
     })?;
     Ok(usage.unwrap_or_default())
-}
-
-/// Deletes a sender's oldest messages until they are within `limit`, and returns what is left.
-pub(crate) fn trim_to_limits(
-    tx: &mut StoreTx<'_>,
-    table: ChatTable,
-    sender: &str,
-    limit: ChatUsage,
-    now: Ms,
-) -> Result<ChatUsage, StoreError> {
-    let mut left = usage(tx, table, sender)?;
-    if !left.exceeds(limit) {
-        return Ok(left);
-    }
-
-    let mut seqs = Vec::new();
-    let sql = format!("SELECT seq, bytes FROM {} ORDER BY seq", rows_of_sender(table));
-    tx.for_each_row(&sql, params![sender], |row| {
-        let mut columns = ColumnReader::of(row);
-        seqs.push(columns.count()?);
-        left.messages -= 1;
-        left.bytes -= columns.count()?;
-        Ok(left.exceeds(limit))
-    })?;
-
-    count_and_forget(tx, table, &seqs, now)?;
-    Ok(left)
 }

@@ -195,8 +195,9 @@ pub(crate) fn select(
             for table in ChatTable::BOTH {
                 // The subquery reads only an index.
                 let condition = format!(
-                    "seq IN (SELECT seq FROM {} WHERE substr(id, -length(?2)) = ?2)",
-                    table.name()
+                    "seq IN (SELECT seq FROM {} WHERE {})",
+                    table.name(),
+                    crate::store::columns::id_ends_with("?2")
                 );
                 rows.extend(view.rows(
                     &newest(*table, &condition),

@@ -8,12 +8,30 @@ pub(super) const SCHEMA_14: SchemaMigration = SchemaMigration {
     steps: &[
         MigrationStep::Column { table: "held_sends", name: "outcome", decl: "TEXT" },
         MigrationStep::Column { table: "sent", name: "conversation", decl: "TEXT" },
+        MigrationStep::Create(MAIL_WITH_FILES),
+        MigrationStep::Create(SHORT_IDS),
         MigrationStep::Create(FROM_SCHEMA_13),
     ],
 };
 
-/// Converts the held calls, empties the guard's tables and columns, and sets the mark for `process::upgrade`. The
-/// statements run at every later upgrade too, so the mark limits those that would do harm then.
+/// The indexes that `people::kept_files` reads.
+const MAIL_WITH_FILES: &str = "
+CREATE INDEX IF NOT EXISTS inbox_files ON inbox(id) WHERE instr(message, 'messaging-file:');
+CREATE INDEX IF NOT EXISTS tasks_files ON tasks(id)
+  WHERE role = 'requester' AND (instr(artifacts, 'messaging-file:') OR instr(status, 'messaging-file:'));
+";
+
+/// The indexes that find a message by the end of its id.
+const SHORT_IDS: &str = "
+CREATE INDEX IF NOT EXISTS inbox_short_id ON inbox(substr(id, -4));
+CREATE INDEX IF NOT EXISTS sent_short_id ON sent(substr(id, -4));
+CREATE INDEX IF NOT EXISTS tasks_short_id ON tasks(substr(id, -4));
+CREATE INDEX IF NOT EXISTS lines_short_id ON lines(substr(id, -4));
+CREATE INDEX IF NOT EXISTS copied_lines_short_id ON copied_lines(substr(id, -4));
+";
+
+/// Converts the held calls, confirms the known devices, empties the guard's tables and columns, and sets the mark for
+/// `process::upgrade`. The statements run at every later upgrade too, so the mark limits those that would do harm then.
 const FROM_SCHEMA_13: &str = "
 INSERT OR IGNORE INTO kv SELECT 'guard.removed', '1' FROM kv
   WHERE key = 'schema' AND CAST(value AS INTEGER) < 14 AND EXISTS (SELECT 1 FROM kv WHERE key = 'identity.machine');
@@ -24,6 +42,9 @@ UPDATE held_sends SET call = json_remove(call, '$.send.guarded'), summary = json
   WHERE summary ->> 'to' IS NULL;
 UPDATE kv SET value = json_set(value, '$.model', 'window')
   WHERE key GLOB 'session.origin.*' AND value ->> 'process' IS NOT NULL AND value ->> 'model' IS NULL
+    AND EXISTS (SELECT 1 FROM kv WHERE key = 'guard.removed');
+INSERT OR IGNORE INTO kv SELECT 'device.confirmed.' || coalesce(entry ->> '$.member.machine', entry ->> '$.founder.machine'), 'known'
+  FROM roster WHERE entry ->> 'op' IN ('genesis', 'member.add', 'invite.redeem')
     AND EXISTS (SELECT 1 FROM kv WHERE key = 'guard.removed');
 UPDATE sent SET wakes = 0, guarded = 0 WHERE guarded;
 UPDATE inbox SET awaited = 0 WHERE awaited = 2;

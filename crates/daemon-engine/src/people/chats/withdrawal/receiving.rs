@@ -38,7 +38,10 @@ pub(crate) fn receive(
     let Some(sender) = engine.realm.device(&envelope.from.device).cloned() else {
         return Ok(Err(engine.realm.unknown_device_code()));
     };
-    if engine.rules(cx).is_blocked(&sender.person)? {
+    let rules = engine.rules(cx);
+    if rules.is_blocked(&sender.person)?
+        || rules.is_unconfirmed_namesake(&sender.person, &sender.machine)
+    {
         return Ok(Err(Code::Refused));
     }
 
@@ -109,7 +112,7 @@ fn remove_chat_message(
             channels::get(cx.tx, channel)?.is_some() || !channels::was_left(cx.tx, channel, Ms(0))?
         }
     };
-    if needs_note {
+    if needs_note && !crate::people::chats::retention::is_full(engine, cx, sender)? {
         let at = place
             .at
             .clamp(cx.wall().minus(order::RESEND_MS + TTL_MS), cx.wall().plus(order::AHEAD_MS));

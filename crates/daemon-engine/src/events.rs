@@ -281,6 +281,8 @@ log_events! {
     HistorySet "history.set" Info { device: MachineId, action: &'static str }
     /// A device was added to the approvers, or removed from them.
     ApproverSet "approver.set" Info { device: MachineId, action: &'static str }
+    /// A device was confirmed as that of the person whose name it has.
+    DeviceConfirmed "device.confirmed" Info { device: MachineId }
     /// A browser was paired with the phone page, or removed.
     BrowserSet "web.browser" Info { name: SessionName, action: &'static str }
     /// An offer was added, changed or removed.

@@ -41,7 +41,6 @@ mod turn;
 
 pub use agents::wake;
 pub use engine::{DaemonEngine, DaemonInputOrigin, EngineStartError, EngineStartParams};
-pub use people::kept_files::MAX_KEPT_FILE_BYTES;
 pub use people::notices::TURNED_OFF;
 pub use process::feature_files::FEATURE_FILES;
 pub use process::restore::OfferKeys;

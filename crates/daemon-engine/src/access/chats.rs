@@ -39,6 +39,12 @@ impl Flow for StoringChatMessage {
             return Ok(Ok(row));
         }
 
+        // The chat with oneself is where agents find their person's instructions.
+        if matches!(row.room, RoomKey::Dm(_))
+            && rules.is_unconfirmed_namesake(&row.person, &row.device)
+        {
+            return Ok(Err(Code::Refused));
+        }
         match rules.consent(&row.person, &Arrived::Line { agent: row.agent.is_some() })? {
             Decision::Deliver { .. } => {}
             Decision::Refuse(code) => return Ok(Err(code)),

@@ -15,6 +15,7 @@ use messaging_store::StoreError;
 
 use super::share_list::last_departure;
 use super::{AccessRules, Permit};
+use crate::clients::sessions::mailbox;
 use crate::realm::EnvelopeRecipient;
 use crate::store::send_grants::{self, SendGrantRow};
 use crate::store::{channels, inbox, sessions};
@@ -53,11 +54,25 @@ impl AccessRules<'_> {
             }
         };
 
+        if let Readers::Session(to, _) = readers
+            && !self.realm.is_confirmed(&to.device)
+        {
+            return Ok(Some(HoldCause::Unseen));
+        }
+        // A chat message goes to all of a colleague's devices, and so does mail for their terminal.
+        let is_for_one_device = matches!(readers, Readers::Session(to, _)
+            if to.agent.as_ref().is_some_and(|name| name.as_str() != mailbox::NAME));
+
         for person in persons.into_iter().filter(|person| !self.is_own(person)) {
             let is_suspended = send_grants::is_suspended(self.view, agent, &person, self.now)?;
-            let has_yes = is_channel_open
-                || self.class_of(&person)? == ConsentClass::Trusted
+            let are_devices_confirmed = is_for_one_device
+                || self
+                    .realm
+                    .devices_of(&person)
+                    .all(|device| self.realm.is_confirmed(&device.machine));
+            let has_persons_yes = self.class_of(&person)? == ConsentClass::Trusted
                 || self.is_send_open(&Subject::Person(person))?;
+            let has_yes = is_channel_open || (has_persons_yes && are_devices_confirmed);
             if is_suspended {
                 return Ok(Some(HoldCause::AfterDenial));
             }

@@ -151,7 +151,7 @@ impl ArrivingMail<'_> {
     ) -> Result<Option<IncomingReply>, StoreError> {
         let mail = self.mail;
         let sender = &mail.envelope.from;
-        if rules.is_own(&sender.person) || mail.payload.message.task_id.is_some() {
+        if rules.is_own_device(&sender.device) || mail.payload.message.task_id.is_some() {
             return Ok(None);
         }
         let Some(answered) = rules.answered_message(mail.reply_to(), session, &sender.device)?
@@ -200,13 +200,23 @@ impl ArrivingMail<'_> {
     ) -> AccessResult<Option<ConsentClass>, Code> {
         let mail = self.mail;
         let from = &mail.envelope.from;
-        let sender = MailSender { person: &from.person, chain: &chain_persons(mail.payload) };
+        let sender = MailSender {
+            person: &from.person,
+            device: &from.device,
+            chain: &chain_persons(mail.payload),
+        };
         let earlier_class = match self.basis {
             ArrivalBasis::New => None,
             ArrivalBasis::Released { class, .. } => Some(class),
             ArrivalBasis::Answered => Some(ConsentClass::Guarded),
         };
         let is_approved = exception == Some(AccessException::Approval);
+        let has_unconfirmed_signer = mail
+            .payload
+            .delegation
+            .iter()
+            .flat_map(|chain| chain.iter())
+            .any(|grant| !rules.realm.is_confirmed(&grant.by));
 
         let class = match rules.access_with(exception, &sender)?.at_most(earlier_class) {
             SenderAccess::Refused(code) => return Ok(Err(code)),
@@ -220,6 +230,8 @@ impl ArrivingMail<'_> {
             _ if mail.reply_to().map_or(Ok(false), |id| shares::is_answer(rules.view, &id))? => {
                 None
             }
+            // Trust does not cover what the sender passes on for a device that may be anybody's.
+            SenderAccess::Trusted if has_unconfirmed_signer => None,
             access => access.class(),
         };
 
@@ -275,6 +287,7 @@ fn recipient_refusal(
         SessionKind::Offer => has_task,
         SessionKind::Share => {
             !is_from_guest
+                && rules.share_accepts_device(session, sender)?
                 && is_text_message(mail.payload)
                 && rules.share_serves(session, &sender.person)?
         }

@@ -30,6 +30,9 @@ pub(crate) fn judge_for_mail<'e>(
     if let Some(judge) = judge_for_person(rules, &from.person) {
         return Ok(Some(judge));
     }
+    if !rules.realm.is_confirmed(&from.device) {
+        return Ok(rules.config.judge.as_ref());
+    }
     let judge = rules.config.judge.as_ref().filter(|judge| judge.reviews_own);
     let (Some(judge), Some(sender)) = (judge, rules.realm.device(&from.device)) else {
         return Ok(None);

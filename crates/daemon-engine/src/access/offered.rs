@@ -212,8 +212,16 @@ impl<'a> OfferRequest<'a> {
         // needs an offer that uses a worktree, a task without attachments (so that the person has read all of it), and
         // an approval given since the offer's settings last changed.
         let chain: Vec<_> = grants.iter().map(|grant| grant.from.person()).collect();
-        let is_allowed = match rules.consent(&sender.person, &Arrived::Ask { chain: &chain })? {
-            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. } => true,
+        let is_allowed = match rules.consent_for_device(
+            &sender.person,
+            self.device,
+            &Arrived::Ask { chain: &chain },
+        )? {
+            Decision::Deliver { class: ConsentClass::Own | ConsentClass::Trusted, .. }
+                if grants.iter().all(|grant| realm.is_confirmed(&grant.by)) =>
+            {
+                true
+            }
             Decision::Refuse(_) => return reject(UNTRUSTED),
             _ if !policy.worktree => return reject(UNTRUSTED),
             _ if self.has_attachments => return reject(ATTACHMENTS),

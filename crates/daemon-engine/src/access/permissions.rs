@@ -28,6 +28,42 @@ impl AccessRules<'_> {
         Ok(decide(what, &Sender { relation, policy, person: from.as_str(), receiver }))
     }
 
+    /// Like [`Self::consent`], for one of the person's devices. One that is not confirmed gets neither trust nor the
+    /// owner's rights.
+    pub(crate) fn consent_for_device(
+        &self,
+        from: &PersonId,
+        device: &MachineId,
+        what: &Arrived<'_>,
+    ) -> Result<Decision, StoreError> {
+        let (mut relation, mut policy) = self.policy_for(from)?;
+        if !self.realm.is_confirmed(device) {
+            if relation == Relation::Own {
+                relation = Relation::Org;
+                policy = EffectivePolicy::of(relation, None, &[], self.now);
+            } else if self.class_of(from)? == ConsentClass::Trusted {
+                // No time is later, so the trust has expired by then.
+                let own = self.own_person().ok_or(StoreError::Other)?;
+                (_, policy) = relation_and_policy(self.realm, self.view, own, from, Ms(u64::MAX))?;
+            }
+        }
+        let receiver = self.own_person().map_or("", |own| own.as_str());
+        Ok(decide(what, &Sender { relation, policy, person: from.as_str(), receiver }))
+    }
+
+    /// Like [`Self::class_of`], for one of the person's devices.
+    pub(crate) fn class_of_device(
+        &self,
+        person: &PersonId,
+        device: &MachineId,
+    ) -> Result<ConsentClass, StoreError> {
+        if self.realm.is_confirmed(device) {
+            self.class_of(person)
+        } else {
+            Ok(ConsentClass::Guarded)
+        }
+    }
+
     /// Returns a person's relation and permissions. If this device is not a current member, everybody is a stranger.
     pub(super) fn policy_for(
         &self,

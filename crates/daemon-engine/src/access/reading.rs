@@ -127,7 +127,8 @@ impl AccessRules<'_> {
             None => self.exception_for(item, session, answered)?,
         };
         let is_approved = exception == Some(AccessException::Approval);
-        let sender = MailSender { person: &item.from_person, chain: &chain };
+        let sender =
+            MailSender { person: &item.from_person, device: &item.from_device, chain: &chain };
         let access = if is_local && !is_approved {
             self.access_of_guest(item)?
         } else {

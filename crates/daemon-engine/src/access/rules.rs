@@ -36,6 +36,17 @@ impl AccessRules<'_> {
         self.own_person() == Some(person)
     }
 
+    /// Whether a device has the person's name, and is confirmed as theirs.
+    pub(crate) fn is_own_device(&self, device: &MachineId) -> bool {
+        self.realm.device(device).is_some_and(|device| self.is_own(&device.person))
+            && self.realm.is_confirmed(device)
+    }
+
+    /// Whether a device has the person's name, but may be anybody's.
+    pub(crate) fn is_unconfirmed_namesake(&self, person: &PersonId, device: &MachineId) -> bool {
+        self.is_own(person) && !self.realm.is_confirmed(device)
+    }
+
     pub(super) fn is_this_device(&self, device: &MachineId) -> bool {
         self.machine == Some(device)
     }
@@ -77,7 +88,9 @@ impl AccessRules<'_> {
         other: &EnvelopeRecipient,
     ) -> Result<MessageCounterpart<'static>, StoreError> {
         Ok(match &other.agent {
-            _ if !self.is_own(&other.person) => MessageCounterpart::Other,
+            _ if !self.is_own(&other.person) || !self.realm.is_confirmed(&other.device) => {
+                MessageCounterpart::Other
+            }
             Some(name) if self.is_terminal(&other.device, name)? => MessageCounterpart::Person,
             _ => MessageCounterpart::Own,
         })

@@ -73,17 +73,17 @@ pub(crate) fn record_shown_item(
 /// Records that an agent was shown the task or chat message with this id, if another person is behind it.
 pub(crate) fn record_shown_task_or_post(
     tx: &mut StoreTx<'_>,
-    own_person: Option<&PersonId>,
+    is_own: impl Fn(&PersonId, &MachineId) -> bool,
     session: &SessionRow,
     id: &Ulid,
 ) -> Result<(), StoreError> {
-    let mut authors: Vec<_> = lines::get(tx, id)?.into_iter().map(|post| post.person).collect();
+    let mut authors = Vec::from_iter(lines::get(tx, id)?.map(|post| (post.person, post.device)));
     for role in [TaskRole::Requester, TaskRole::Executor] {
-        authors.extend(tasks::get(tx, id, role)?.map(|task| task.peer_person));
+        authors.extend(tasks::get(tx, id, role)?.map(|task| (task.peer_person, task.peer_device)));
     }
 
-    if session.kind().has_conversation() && authors.iter().any(|author| Some(author) != own_person)
-    {
+    let has_colleague = authors.iter().any(|(person, device)| !is_own(person, device));
+    if session.kind().has_conversation() && has_colleague {
         let event = PurposeEvent::ColleaguesMessageShown { is_untrusted_request: false };
         conversation_purposes::apply(tx, session.id, event)?;
     }

@@ -35,6 +35,7 @@ pub(crate) enum AccessException {
 
 pub(super) struct MailSender<'a> {
     pub(super) person: &'a PersonId,
+    pub(super) device: &'a MachineId,
     /// The people on whose behalf a task is given.
     pub(super) chain: &'a [&'a str],
 }
@@ -99,7 +100,7 @@ impl AccessRules<'_> {
         what: &Arrived<'_>,
         sender: &MailSender<'_>,
     ) -> Result<SenderAccess, StoreError> {
-        Ok(match self.consent(sender.person, what)? {
+        Ok(match self.consent_for_device(sender.person, sender.device, what)? {
             Decision::Refuse(code) => SenderAccess::Refused(code),
             Decision::Hold => SenderAccess::NeedsApproval,
             Decision::Deliver { class: ConsentClass::Own, .. } => SenderAccess::Own,
@@ -113,7 +114,9 @@ impl AccessRules<'_> {
     }
 
     fn passes_on_untrusted_request(&self, sender: &MailSender<'_>) -> Result<bool, StoreError> {
-        if sender.chain.is_empty() || self.class_of(sender.person)? != ConsentClass::Trusted {
+        if sender.chain.is_empty()
+            || self.class_of_device(sender.person, sender.device)? != ConsentClass::Trusted
+        {
             return Ok(false);
         }
         for name in sender.chain {

@@ -8,6 +8,7 @@ use messaging_store::StoreError;
 
 use super::AccessRules;
 use crate::people::consent::names::last_departure_times;
+use crate::realm::RealmDevice;
 use crate::realm::RealmState;
 use crate::store::sessions::SessionRow;
 use crate::store::shares::{self, ShareAskers};
@@ -24,6 +25,16 @@ impl AccessRules<'_> {
         let is_refused =
             matches!(self.consent(asker, &Arrived::Ask { chain: &[] })?, Decision::Refuse(_));
         Ok(is_shared && !is_refused && self.lists_admit_mail(asker, &[], share, false)?)
+    }
+
+    /// Whether a device may ask in its person's name. One that is not confirmed may only if the whole team may.
+    pub(super) fn share_accepts_device(
+        &self,
+        share: &SessionRow,
+        device: &RealmDevice,
+    ) -> Result<bool, StoreError> {
+        Ok(self.realm.is_confirmed(&device.machine)
+            || shares::policy(self.view, share.id)?.is_some_and(|policy| policy.askers.team))
     }
 }
 

@@ -152,7 +152,9 @@ pub(crate) fn own_terminals(
     for row in rows::of_person(view, &person)? {
         known.extend(sessions_from_presence(engine, row));
     }
-    let terminals = known.into_iter().filter(KnownSession::is_terminal);
+    let terminals = known
+        .into_iter()
+        .filter(|known| known.is_terminal() && engine.realm.is_confirmed(&known.device.machine));
     Ok(terminals.map(|known| (known.device.machine, known.session.agent)).collect())
 }
 
@@ -202,6 +204,11 @@ pub(crate) fn resolve<'e>(
 ) -> CallResult<ResolvedAddress<'e>> {
     let mut matches = sessions_named(engine, view, &address.person, &address.session)?;
     matches.retain(|known| address.label.as_ref().is_none_or(|label| known.device.label == *label));
+    // A device that may be anybody's must not catch the mail for one of the person's own agents.
+    let is_own = engine.active_member().is_ok_and(|ready| ready.me.person == address.person);
+    if is_own && address.label.is_none() {
+        matches.retain(|known| engine.realm.is_confirmed(&known.device.machine));
+    }
     // A name that a device lists twice counts as one session.
     matches.dedup_by_key(|known| known.device.machine);
     // A window that has been closed for a day yields to a later one, even if its device is offline and still lists it.
@@ -226,7 +233,6 @@ pub(crate) fn resolve<'e>(
         return Ok(ResolvedAddress { target, known: Some(known) });
     }
 
-    let is_own = engine.active_member().is_ok_and(|ready| ready.me.person == address.person);
     let has_other_device = engine
         .realm
         .devices_of(&address.person)

@@ -117,8 +117,7 @@ pub(crate) fn on_chat_message_stored(
     }
 
     let author = if engine.is_this_device(&line.device) { line.agent.as_ref() } else { None };
-    let is_own_person = line.agent.is_none()
-        && engine.own_device_and_person().is_some_and(|(_, own)| own == line.person);
+    let is_own_person = line.agent.is_none() && engine.rules(cx).is_own_device(&line.device);
     for session in sessions::in_channel(cx.tx, &channel.local)? {
         let may_receive =
             is_own_person || session.tree.scope.is_none_or(|scope| scope == WorkerScope::Team);
@@ -230,7 +229,7 @@ fn entry_from_row(
         NewsRowKind::Requested => {
             let task = tasks::get(view, &row.id, TaskRole::Requester)?;
             let Some(task) = task.filter(|task| !is_under_way(task.state)) else { return Ok(None) };
-            let consent = engine.rules(cx).class_of(&task.peer_person)?;
+            let consent = engine.rules(cx).class_of_device(&task.peer_person, &task.peer_device)?;
             let worker = crate::store::workers::by_task(view, &task.id)?;
             let worker = worker.map(|row| workers::view(engine, view, row)).transpose()?;
             // Shorten the worker's output: a hook shows less than this many bytes anyway, and a
@@ -292,7 +291,7 @@ fn entry_from_row(
             {
                 return Ok(None);
             }
-            let consent = rules.class_of(&line.person)?;
+            let consent = rules.class_of_device(&line.person, &line.device)?;
             Ok(Some(NewsEntry::Line { line: chats::to_chat_line(line, room).released, consent }))
         }
     }

@@ -3,6 +3,7 @@
 
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
+use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::End;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::limits::{FEATURE_CHARS, PRESENCE_HEARTBEAT_MS, PRESENCE_INTERVAL_MS, TTL_MS};
@@ -18,15 +19,17 @@ use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 
 use crate::agents::news::waiters::NewsWaiters;
-use crate::agents::{unlisted, wake};
+use crate::agents::{own_state, wake};
+use crate::clients::authorship;
 use crate::config::DaemonConfig;
 use crate::engine::DaemonEngine;
 use crate::membership::host_wait;
 use crate::people::{approvers, history};
 use crate::realm;
-use crate::store::presence::UnlistedSessions;
+use crate::store::presence::OwnState;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{kv, presence};
+use crate::transport::outbox;
 use crate::turn::ctx::TurnContext;
 
 /// The schedule for publishing presence.
@@ -41,8 +44,8 @@ pub(crate) struct PresenceSchedule {
     attached: bool,
     /// The sessions that the last presence left out as [superseded](superseded_sessions).
     superseded: Vec<SessionName>,
-    /// The sessions that it left out because an agent chose their names.
-    pub(super) unlisted: Option<UnlistedSessions>,
+    /// What the person's own devices get besides the last presence.
+    pub(super) own_state: Option<OwnState>,
 }
 
 impl PresenceSchedule {
@@ -96,7 +99,9 @@ pub(crate) fn run_due(
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
     if engine.presence.deadline().is_some_and(|at| at <= cx.mono()) {
-        return send_presence(engine, cx);
+        send_presence(engine, cx)?;
+        // The outbox has had its turn, and may now have a state for the person's own devices.
+        outbox::flush(engine, cx)?;
     }
     Ok(())
 }
@@ -126,11 +131,12 @@ pub(crate) fn send_presence(
     });
     engine.presence.superseded = superseded_sessions(engine, cx.tx)?;
     rows.retain(|row| !engine.presence.superseded.contains(&row.name));
-    let unlisted_sessions = unlisted::take_from(engine, cx, &mut rows)?
+    let unlisted_sessions = take_unlisted(engine, cx, &mut rows)?
         .into_iter()
         .map(|row| to_presence_session(&engine.config, &engine.waiters, row));
-    engine.presence.unlisted = Some(unlisted::list(seq, unlisted_sessions));
-    unlisted::send_changes(engine, cx)?;
+    engine.presence.own_state =
+        Some(own_state::build(&engine.realm, cx.tx, seq, unlisted_sessions)?);
+    own_state::send_changes(engine, cx)?;
 
     let id = cx.ulid();
     engine.presence.last_id = Some(id);
@@ -175,13 +181,42 @@ pub(crate) fn send_presence(
     Ok(())
 }
 
+/// Removes and returns the sessions whose names an agent chose, if anybody who is not trusted reads the presence. A name
+/// is text too.
+fn take_unlisted(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    rows: &mut Vec<SessionRow>,
+) -> Result<Vec<SessionRow>, StoreError> {
+    let rules = engine.rules(cx);
+    // In a key directory, the whole organisation can ask for it.
+    let mut has_untrusted_reader = engine.realm.directory().is_some();
+    for device in engine.realm.devices() {
+        has_untrusted_reader = has_untrusted_reader
+            || rules.class_of_device(&device.person, &device.machine)? == ConsentClass::Guarded;
+    }
+
+    let mut unlisted = Vec::new();
+    if has_untrusted_reader && !engine.has_host() {
+        for row in std::mem::take(rows) {
+            if authorship::has_agents_name(cx.tx, &row)? {
+                unlisted.push(row);
+            } else {
+                rows.push(row);
+            }
+        }
+    }
+    Ok(unlisted)
+}
+
 /// Lists the dormant sessions whose name another of the person's devices has used later. They would make that address ambiguous.
 fn superseded_sessions(
     engine: &DaemonEngine,
     view: &StoreReader<'_>,
 ) -> Result<Vec<SessionName>, StoreError> {
     let Some(own) = engine.own_device() else { return Ok(Vec::new()) };
-    let others = presence::of_person(view, &own.person)?;
+    let mut others = presence::of_person(view, &own.person)?;
+    others.retain(|other| engine.realm.is_confirmed(&other.device));
     let is_superseded = |row: &SessionRow| {
         let mut sessions = others.iter().flat_map(|other| other.body.sessions.iter());
         row.is_dormant && sessions.any(|other| other.agent == row.name && other.since > row.since)
@@ -198,7 +233,7 @@ pub(crate) fn is_away(engine: &DaemonEngine) -> bool {
 fn features(has_host: bool, hosting: &[String]) -> Features {
     // A daemon under a supervising host refuses every answer to a prompt, so it does not offer that
     // feature.
-    let own_features = if has_host { &[][..] } else { &[approvers::FEATURE, unlisted::FEATURE] };
+    let own_features = if has_host { &[][..] } else { &[approvers::FEATURE, own_state::FEATURE] };
     let names = [TASKS].into_iter().chain(own_features.iter().copied());
     List::first(
         names.chain(hosting.iter().map(String::as_str)).flat_map(PresenceFeature::new).collect(),
@@ -290,7 +325,7 @@ pub(crate) fn on_presence_received(
     }
     realm::note_presence(&mut engine.realm, cx, *device, cx.wall());
     if is_own {
-        unlisted::send_changes(engine, cx)?;
+        own_state::send_changes(engine, cx)?;
     }
     Ok(Ok(()))
 }

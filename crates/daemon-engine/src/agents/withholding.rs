@@ -266,6 +266,14 @@ pub(crate) fn release(
     inbox::apply(cx.tx, &item.id, ItemEvent::Moved(session.id))?;
     if let Some(task) = requested_task(cx, item)? {
         tasks::move_to_session(cx.tx, &task, session.id)?;
+    } else if let Some(task) =
+        item.task_id.map(|id| executor::load_task(cx, &id)).transpose()?.flatten()
+    {
+        // A follow-up returns to its task's record.
+        tasks::remove_follow_up(cx.tx, &task, &item.message_id)?;
+        let mut follow_ups = tasks::contents(cx.tx, &task)?.follow_ups;
+        follow_ups.extend(inbox::message(cx.tx, &Permit::for_person(item))?);
+        tasks::set_follow_ups(cx.tx, &task, &follow_ups)?;
     }
     sessions::delete_if_unused(cx.tx, item.session)?;
 

@@ -23,6 +23,7 @@ use crate::clients::activity::ToolCall;
 use crate::clients::{sessions, views};
 use crate::config::CollisionPolicy;
 use crate::engine::DaemonEngine;
+use crate::people::consent::confirming;
 use crate::store::exchanges::OpenRequestFilter;
 use crate::store::outbox::OutboxFilter;
 use crate::store::sessions::{self as rows, SessionId, SessionRow};
@@ -147,6 +148,7 @@ pub(super) fn attention(
         }
     }
     response.overlaps = edits::overlapping_edits(cx.tx)?;
+    response.unconfirmed = confirming::waiting(&engine.rules(cx))?;
     response.exchanges = Some(exchanges::list(engine, cx)?);
     for DeliveredRequest { item, is_seen, exchange } in
         exchanges::delivered_requests(engine, cx, OpenRequestFilter::All)?

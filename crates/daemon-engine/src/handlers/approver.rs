@@ -7,8 +7,9 @@ use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::results::activity::{Approver, Approvers};
 use messaging_ipc::shapes::TypedIn;
 
+use super::device::check_is_own;
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::withholding;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
@@ -54,9 +55,7 @@ pub(super) fn set(
             let error_message = "an approver can run commands here, so the caller needs a terminal or visible parent processes";
             return Err(CallError::refused(Code::Forbidden, error_message));
         }
-        if approvers::other_own_device(engine, &device).is_none() {
-            return Err(not_found("none of your other devices has that id"));
-        }
+        check_is_own(engine, &device)?;
         if ids.len() >= MAX_APPROVERS {
             return Err(CallError::refused(Code::TooLarge, "a device has at most 16 approvers"));
         }

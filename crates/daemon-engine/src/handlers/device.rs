@@ -6,15 +6,19 @@ mod login;
 mod remove;
 
 use messaging_core::code::Code;
+use messaging_core::ids::MachineId;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Bind, OwnKind};
+use messaging_ipc::params::device::{Bind, ConfirmDevice, OwnKind};
+use messaging_ipc::results::Done;
 use messaging_ipc::results::device::{Bound, Devices};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView};
 
-use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, DirectoryJobPurpose, DirectoryOp};
+use crate::people::consent::confirming;
+use crate::people::history;
 use crate::process::status;
 use crate::realm::{DeviceMembershipSpan, ONLINE_MS};
 use crate::store::presence;
@@ -70,6 +74,37 @@ pub(super) fn list(
         devices.push(DeviceView { away: away.then_some(True), ..view(engine, stay) });
     }
     Ok(HandlerResponse::Now(Devices { devices }))
+}
+
+/// Confirms that a device belongs to the person whose name it has.
+pub(super) fn confirm(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    ConfirmDevice { device }: ConfirmDevice,
+) -> HandlerResult<Done> {
+    // A supervising host authorizes each call itself.
+    if !engine.has_host() && !engine.ipc.is_positively_person(call.conn()) {
+        let why = "a confirmed device can instruct your agents, so the caller needs a terminal or visible parent processes";
+        return Err(CallError::refused(Code::Forbidden, why));
+    }
+    if engine.realm.device(&device).is_none() {
+        return Err(not_found("no current device has that id"));
+    }
+    confirming::confirm(engine, cx, &device)?;
+    Ok(HandlerResponse::Now(Done::OK))
+}
+
+/// Refuses any device but another one of the person's that is confirmed.
+pub(super) fn check_is_own(engine: &DaemonEngine, device: &MachineId) -> CallResult<()> {
+    if !history::other_devices(engine).iter().any(|other| other.machine == *device) {
+        return Err(not_found("none of your other devices has that id"));
+    }
+    if !engine.realm.is_confirmed(device) {
+        let why = "you did not invite that device, so first run `messaging device confirm`";
+        return Err(CallError::refused(Code::InvalidState, why));
+    }
+    Ok(())
 }
 
 /// Converts a device to the view that its person sees.

@@ -3,6 +3,8 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::{AskLevel, Levels, Subject};
+use messaging_core::ids::PersonId;
+use messaging_core::keys::fingerprint;
 use messaging_core::limits::TRUST_DEFAULT_MS;
 use messaging_core::time::Ms;
 use messaging_ipc::agent_list::{AgentList, AgentLists};
@@ -11,14 +13,14 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
 use messaging_ipc::results::Done;
 use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
-use messaging_store::StoreReader;
+use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::share_list::last_departure;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::local_names::unambiguous_channel;
-use crate::people::consent::{grants, views};
+use crate::people::consent::{confirming, grants, views};
 use crate::store::send_grants::{self, SendGrantRow};
 use crate::store::{agent_lists, channels, grants as rows};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
@@ -94,6 +96,9 @@ pub(super) fn set(
 ) -> HandlerResult<GrantSet> {
     let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
     let grant = grants::sign_replacement_grant(engine, cx, &subject, levels)?;
+    if let Some(person) = newly_trusted(cx, &subject, &levels)? {
+        confirming::confirm_all(engine, cx, person)?;
+    }
     grants::store_and_announce(engine, cx, &grant)?;
     Ok(HandlerResponse::Now(GrantSet { grant: views::grant(cx.tx, &grant, cx.wall())? }))
 }
@@ -107,8 +112,29 @@ pub(super) fn set_preview(
 ) -> HandlerResult<GrantPreview> {
     let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
     let grant = grants::sign_replacement_grant(engine, cx, &subject, levels)?;
-    let sentence = views::describe_prepared_grant(&engine.realm, cx.tx, &grant, cx.wall())?;
+    let mut sentence = views::describe_prepared_grant(&engine.realm, cx.tx, &grant, cx.wall())?;
+    if let Some(person) = newly_trusted(cx, &subject, &levels)? {
+        for device in confirming::unconfirmed_of(&engine.realm, person) {
+            sentence += &format!(
+                " This includes their device {}, with the fingerprint {}, which somebody else invited.",
+                device.label,
+                fingerprint(&device.machine)
+            );
+        }
+    }
     Ok(HandlerResponse::Now(GrantPreview { sentence }))
+}
+
+/// Returns the person whom these levels begin to trust. That is a yes to the devices that they have now, while a change
+/// to trust that is in effect says nothing about a device that has come since.
+fn newly_trusted<'s>(
+    cx: &TurnContext<'_, '_>,
+    subject: &'s Subject,
+    levels: &Levels,
+) -> Result<Option<&'s PersonId>, StoreError> {
+    let Subject::Person(person) = subject else { return Ok(None) };
+    let was_trusted = grants::current_levels(cx, subject)?.trusted_until.is_some();
+    Ok((levels.trusted_until.is_some() && !was_trusted).then_some(person))
 }
 
 /// Limits a person to some agents of this device, or ends that.

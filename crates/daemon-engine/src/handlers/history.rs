@@ -7,10 +7,10 @@ use messaging_ipc::params::history::SetLink;
 use messaging_ipc::results::history::{HistoryLink, HistoryLinks};
 
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
+use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
-use crate::people::{approvers, history};
+use crate::people::history;
 use crate::process::restore::RestoredAccess;
 use crate::store::history_links::{self, HistoryProgress};
 use crate::store::kv;
@@ -44,9 +44,7 @@ pub(super) fn set(
     SetLink { device, linked, .. }: SetLink,
 ) -> HandlerResult<HistoryLinks> {
     refuse_under_host(engine)?;
-    if approvers::other_own_device(engine, &device).is_none() {
-        return Err(not_found("none of your other devices has that id"));
-    }
+    super::device::check_is_own(engine, &device)?;
     if linked && !engine.ipc.is_positively_person(call.conn()) {
         let error_message = "a linked device gets all your chats, so the caller needs a terminal or visible parent processes";
         return Err(CallError::refused(Code::Forbidden, error_message));

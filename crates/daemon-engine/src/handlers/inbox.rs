@@ -32,7 +32,12 @@ pub(super) fn list(
     let limit = params.limit.as_usize();
     let before_cursor = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
     // One extra row shows whether there is another page.
-    let mut rows = inbox::page(cx.tx, session, params.unread_only, before_cursor, limit + 1)?;
+    let mut rows = match &params.id_suffix {
+        Some(suffix) => {
+            inbox::with_id_suffix(cx.tx, session, &suffix.as_str().to_ascii_uppercase(), limit + 1)?
+        }
+        None => inbox::page(cx.tx, session, params.unread_only, before_cursor, limit + 1)?,
+    };
     let has_more = rows.len() > limit;
     rows.truncate(limit);
 

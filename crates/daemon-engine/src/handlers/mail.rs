@@ -9,7 +9,7 @@ use messaging_ipc::results::archive::MailHits;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::agents::archive;
 use crate::engine::DaemonEngine;
-use crate::store::archive::ArchiveCursor;
+use crate::store::archive::{ArchiveCursor, ArchiveFilter, ids_with_replies};
 use crate::turn::ctx::{CallResult, TurnContext};
 
 /// Finds mail that this device's agents received or sent.
@@ -44,6 +44,8 @@ pub(super) fn export(
     let Some(filter) = archive::build_filter(cx.tx, params.with.as_ref(), params.since)? else {
         return Ok(HandlerResponse::Now(HeldPage::default()));
     };
+    let ids = params.questions.as_ref().map(|ids| ids_with_replies(cx.tx, ids)).transpose()?;
+    let filter = ArchiveFilter { ids: ids.as_deref(), ..filter };
     let page = archive::page(cx.tx, &filter, start_cursor, params.limit.as_usize(), params.copies)?;
     Ok(HandlerResponse::Now(page))
 }

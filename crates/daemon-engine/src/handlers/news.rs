@@ -91,9 +91,13 @@ pub(super) fn ack(
     let contains_id =
         |list: &Option<List<Ulid, 0, 100>>, id| list.as_ref().is_some_and(|ids| ids.contains(id));
     conversation_purposes::apply(cx.tx, session.id, PurposeEvent::NewsShown)?;
-    let own_person = engine.own_device().map(|device| device.person.clone());
     for id in &params.ids {
-        saved_conversations::record_shown_task_or_post(cx.tx, own_person.as_ref(), session, id)?;
+        saved_conversations::record_shown_task_or_post(
+            cx.tx,
+            |person, device| engine.is_persons_device(person, device),
+            session,
+            id,
+        )?;
         let Some(item) = load_session_item(cx.tx, session, id)? else { continue };
         if contains_id(&params.pointers, id) {
             inbox::apply(cx.tx, id, ItemEvent::PointerShown)?;

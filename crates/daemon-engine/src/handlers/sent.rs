@@ -35,7 +35,12 @@ pub(super) fn list(
     let limit = params.limit.as_usize();
     let before_cursor = params.before.as_ref().map(|cursor| (cursor.at, &cursor.id));
     // One extra row shows whether there is another page.
-    let mut rows = sent::page(cx.tx, session, params.unanswered, before_cursor, limit + 1)?;
+    let mut rows = match &params.id_suffix {
+        Some(suffix) => {
+            sent::with_id_suffix(cx.tx, session, &suffix.as_str().to_ascii_uppercase(), limit + 1)?
+        }
+        None => sent::page(cx.tx, session, params.unanswered, before_cursor, limit + 1)?,
+    };
     let has_more = rows.len() > limit;
     rows.truncate(limit);
     let mut items = Vec::with_capacity(rows.len());

@@ -48,10 +48,9 @@ pub(super) fn get(
     {
         let row = tasks::get(cx.tx, &params.task_id, role)?;
         if let Some(row) = row.filter(|row| row.session == session) {
-            let own_person = engine.own_device().map(|device| &device.person);
             saved_conversations::record_shown_task_or_post(
                 cx.tx,
-                own_person,
+                |person, device| engine.is_persons_device(person, device),
                 call.session()?,
                 &row.id,
             )?;

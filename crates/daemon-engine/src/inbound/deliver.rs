@@ -23,12 +23,12 @@ use super::{from_person, judged, line, task};
 use crate::access::incoming::{ArrivalBasis, ArrivalDenial, ArrivingMail};
 use crate::access::judge::judge_for_mail;
 use crate::access::{self, AccessResult, Permit};
-use crate::agents::{stages, unlisted, wake};
+use crate::agents::{own_state, stages, wake};
 use crate::clients::views::count_attachments;
 use crate::clients::{causal_budget, lineage, subscriptions, views};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
-use crate::people::chats::withdrawal;
+use crate::people::chats::{retention, withdrawal};
 use crate::people::consent::holds::{self, RequestToApprove};
 use crate::people::consent::lifetime::MailLifetime;
 use crate::people::consent::requests::{self, ContactRequestDecision};
@@ -173,8 +173,8 @@ fn store_by_kind(
             Some(Meaning::Line) if approvers::extension_value(payload).is_some() => {
                 approvers::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
-            Some(Meaning::Line) if unlisted::is_list(payload) => {
-                unlisted::receive(engine, cx, envelope, &opened.raw).map(Ok)
+            Some(Meaning::Line) if own_state::is_in(payload) => {
+                own_state::receive(engine, cx, envelope, &opened.raw).map(Ok)
             }
             Some(Meaning::Line) => line::receive(engine, cx, envelope, payload, &opened.raw, None),
             Some(Meaning::Channel(conv)) => {
@@ -363,6 +363,10 @@ fn check_limits(
     };
     if quota.is_exceeded(quota_usage, admitted.json.len() as u64) {
         notices::alert_quota_full(engine, cx, &sender, &session.name, quota_usage.0)?;
+        return Ok(Err(Code::RateLimited));
+    }
+
+    if !is_local && retention::is_full(engine, cx, &sender)? {
         return Ok(Err(Code::RateLimited));
     }
 

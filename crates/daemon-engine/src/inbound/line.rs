@@ -7,7 +7,7 @@ use messaging_core::consent::{Arrived, Decision};
 use messaging_core::conv::{ChannelConv, ChannelOp};
 use messaging_core::envelope::Envelope;
 use messaging_core::file::{FILES_PER_LINE, StoredFile};
-use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::limits::CHAT_CHARS;
 use messaging_core::payload::MessagePayload;
@@ -37,8 +37,8 @@ pub(super) fn receive(
 ) -> Result<StorePayloadResult, StoreError> {
     let channel = conv.map(|conv| (conv, MemberListHint::read(raw)));
     let stated_at = order::stated_time(raw, envelope.ts);
-    let (Some((_, own)), Some(sender)) =
-        (engine.own_device_and_person(), engine.realm.device(&envelope.from.device).cloned())
+    let (Some(_), Some(sender)) =
+        (engine.own_device(), engine.realm.device(&envelope.from.device).cloned())
     else {
         return Ok(Err(engine.realm.unknown_device_code()));
     };
@@ -60,7 +60,8 @@ pub(super) fn receive(
         return send_delivered_receipt(engine, cx, envelope);
     }
 
-    let permit = match build_chat_message(&own, envelope, &sender, payload, (id, room, at))
+    let is_own = engine.rules(cx).is_own_device(&sender.machine);
+    let permit = match build_chat_message(is_own, envelope, &sender, payload, (id, room, at))
         .permit(engine, cx)?
     {
         Ok(permit) => permit,
@@ -77,8 +78,11 @@ pub(super) fn receive(
 
     // A duplicate changes nothing.
     if lines::get(cx.tx, &id)?.is_none() {
+        if chats::retention::is_full(engine, cx, &sender)? {
+            return Ok(Err(Code::RateLimited));
+        }
         if permit.agent.is_some()
-            && sender.person != own
+            && !is_own
             && !engine.pace.take_agents(&sender.person, engine.link.catch_up.is_some(), cx.mono())
         {
             return Ok(Err(Code::RateLimited));
@@ -124,7 +128,7 @@ fn receive_change(
 }
 
 fn build_chat_message(
-    own: &PersonId,
+    is_own: bool,
     envelope: &Envelope,
     sender: &RealmDevice,
     payload: &MessagePayload,
@@ -136,7 +140,7 @@ fn build_chat_message(
     let thread = thread.and_then(|thread| Ulid::parse(thread.as_str()).ok());
     let agent: Option<SessionName> = envelope.from.agent.clone();
     NewChatMessage {
-        direction: direction(own, &envelope.from.person, &room, agent.is_some()),
+        direction: direction(is_own, &room, agent.is_some()),
         truncated: truncated_text.len() < text.len(),
         text: truncated_text.to_owned(),
         files: StoredFile::all_in(&serde_json::json!(payload.message.parts))
@@ -158,9 +162,9 @@ fn build_chat_message(
 
 /// Returns a chat message's direction. The person's own messages are outgoing on all their devices,
 /// but an agent's message to its own person is incoming.
-fn direction(own: &PersonId, from: &PersonId, room: &RoomKey, agent: bool) -> Direction {
-    let to_oneself = matches!(room, RoomKey::Dm(person) if person == own);
-    if from != own || (to_oneself && agent) { Direction::In } else { Direction::Out }
+fn direction(is_own: bool, room: &RoomKey, is_agents: bool) -> Direction {
+    let is_to_own_person = is_agents && matches!(room, RoomKey::Dm(_));
+    if is_own && !is_to_own_person { Direction::Out } else { Direction::In }
 }
 
 pub(super) fn send_delivered_receipt(

@@ -37,16 +37,17 @@ pub(crate) struct SharedPromptState {
     pub(crate) remote: answering::RemotePrompts,
 }
 
-/// Returns another current device of this device's person.
+/// Returns another current device that is confirmed as the person's.
 pub(crate) fn other_own_device<'e>(
     engine: &'e DaemonEngine,
     id: &MachineId,
 ) -> Option<&'e RealmDevice> {
     let own_device = engine.own_device()?;
-    engine
-        .realm
-        .device(id)
-        .filter(|device| device.person == own_device.person && *id != own_device.machine)
+    engine.realm.device(id).filter(|device| {
+        device.person == own_device.person
+            && *id != own_device.machine
+            && engine.realm.is_confirmed(id)
+    })
 }
 
 /// Returns the approver devices. One that has left the realm is omitted, and can never rejoin under its id.

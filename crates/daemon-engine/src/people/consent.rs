@@ -9,6 +9,7 @@
 pub(crate) mod answers;
 pub(crate) mod approval;
 pub(crate) mod cards;
+pub(crate) mod confirming;
 pub(crate) mod grants;
 pub(crate) mod holds;
 pub(crate) mod lifetime;

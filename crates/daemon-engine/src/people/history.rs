@@ -93,7 +93,10 @@ pub(crate) fn undecided_labels(
 ) -> Result<Vec<Label>, StoreError> {
     let mut labels = Vec::new();
     for device in other_devices(engine) {
-        if !engine.has_host() && !history_links::is_decided(view, &device.machine)? {
+        if !engine.has_host()
+            && engine.realm.is_confirmed(&device.machine)
+            && !history_links::is_decided(view, &device.machine)?
+        {
             labels.push(device.label.clone());
         }
     }

@@ -110,6 +110,11 @@ impl DaemonEngine {
         self.own_device().map(|me| (me.machine, me.person.clone()))
     }
 
+    /// Whether a device, which may have been removed since, has the person's name and was confirmed as theirs.
+    pub(crate) fn is_persons_device(&self, name: &PersonId, device: &MachineId) -> bool {
+        self.own_device().is_some_and(|own| own.person == *name) && self.realm.is_confirmed(device)
+    }
+
     /// Returns a current or former device of this home's person in the directory. Cost: one scan of
     /// the cached logs.
     pub(crate) fn own_device_span(&self, device: &MachineId) -> Option<DeviceMembershipSpan> {

@@ -3,6 +3,7 @@
 //!
 //! An entry is applied and stored in one step. After a failed write the roster is reloaded.
 
+mod confirmation;
 mod divergence;
 mod entries;
 mod history;
@@ -18,6 +19,7 @@ use messaging_store::{StoreError, StoreReader};
 use super::{DeviceRekeyInfo, RealmAuthority, RealmDevice, RealmState};
 use crate::store::roster;
 
+use confirmation::Confirmations;
 pub(crate) use divergence::{DivergenceAlarm, raise as raise_divergence};
 pub(crate) use entries::{CUT_OFF, RosterEntryOutcome, adopt_roster, handle_entry};
 
@@ -32,6 +34,7 @@ pub(super) struct TeamRealmState {
     ahead: BTreeMap<MachineId, WithheldRosterHead>,
     /// The active alarms, as stored.
     divergence: Vec<DivergenceAlarm>,
+    confirmations: Confirmations,
 }
 
 /// A head that a member claimed and the relay did not provide.
@@ -133,7 +136,8 @@ impl TeamRealmState {
             return Ok(None);
         }
         let divergence = divergence::load(view, &roster)?;
-        Ok(Some(Self { roster, divergence, ..Self::default() }))
+        let confirmations = Confirmations::load(view)?;
+        Ok(Some(Self { roster, divergence, confirmations, ..Self::default() }))
     }
 
     /// Reloads the stored state, and returns whether the roster changed. A chain with the same head
@@ -147,6 +151,7 @@ impl TeamRealmState {
             Some(load_roster(view)?)
         };
         self.divergence = divergence::load(view, reloaded_roster.as_ref().unwrap_or(&self.roster))?;
+        self.confirmations = Confirmations::load(view)?;
         let roster_changed = reloaded_roster.is_some();
         if let Some(roster) = reloaded_roster {
             self.roster = roster;

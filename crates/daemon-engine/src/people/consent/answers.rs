@@ -193,6 +193,13 @@ pub(crate) fn check_answer_to_own(
     if request.is_own(engine) && (has_option || !matches!(answer, Answer::Once | Answer::Decline)) {
         return Err(not_of_the_kind("this is your own message: allow it once, or deny it"));
     }
+    if request.is_from_unconfirmed_namesake(engine)
+        && !matches!(answer, Answer::Once | Answer::Decline)
+    {
+        return Err(not_of_the_kind(
+            "this is from a new device under your name: confirm or remove that device",
+        ));
+    }
     Ok(())
 }
 
@@ -202,6 +209,15 @@ impl AnsweredRequest {
         let Self::Asks { person, items, .. } = self else { return false };
         engine.own_device().is_some_and(|own| own.person == *person)
             && items.iter().all(|item| item.consent != Some(ConsentClass::Guarded))
+            && !self.is_from_unconfirmed_namesake(engine)
+    }
+
+    fn is_from_unconfirmed_namesake(&self, engine: &DaemonEngine) -> bool {
+        let Self::Asks { person, rows, items } = self else { return false };
+        let mut devices =
+            rows.iter().map(|row| &row.device).chain(items.iter().map(|item| &item.from_device));
+        engine.own_device().is_some_and(|own| own.person == *person)
+            && devices.any(|device| !engine.realm.is_confirmed(device))
     }
 }
 
@@ -347,16 +363,22 @@ fn consent_class_for_answer(
     {
         return Ok(Err(Code::Declined));
     }
-    if answer == Answer::Once && row.person != own {
+    if answer == Answer::Once && !engine.rules(cx).is_own_device(&row.device) {
         return Ok(Ok(ConsentClass::Guarded));
     }
     let chain = chain_persons(message);
-    Ok(match engine.rules(cx).consent(&row.person, &Arrived::Ask { chain: &chain })? {
-        Decision::Deliver { class, .. } => Ok(class),
-        // The person has just allowed it.
-        Decision::Hold => Ok(ConsentClass::Guarded),
-        Decision::Refuse(code) => Err(code),
-    })
+    Ok(
+        match engine.rules(cx).consent_for_device(
+            &row.person,
+            &row.device,
+            &Arrived::Ask { chain: &chain },
+        )? {
+            Decision::Deliver { class, .. } => Ok(class),
+            // The person has just allowed it.
+            Decision::Hold => Ok(ConsentClass::Guarded),
+            Decision::Refuse(code) => Err(code),
+        },
+    )
 }
 
 fn not_of_the_kind(words: &'static str) -> CallError {

@@ -2,7 +2,7 @@
 //! Spec: §6.9 "Grants", §8.2
 
 use messaging_core::code::Code;
-use messaging_core::consent::{GrantDraft, Levels, Subject, VerifiedGrant};
+use messaging_core::consent::{GrantDraft, Levels, Resigned, Subject, VerifiedGrant, resign};
 use messaging_core::conv::Sync;
 use messaging_core::limits::GRANTS_PER_PERSON;
 use messaging_store::StoreError;
@@ -13,7 +13,7 @@ use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::notices::{self, NewAlert};
 use crate::realm;
-use crate::store::grants;
+use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 /// Signs a grant that replaces the stored one for a subject. Writes nothing.
@@ -130,9 +130,32 @@ const TRUST_WARNING_MS: u64 = 7 * 86_400_000;
 
 /// Returns the current permission levels for a subject. Expired trust is left out, because trust in
 /// a new grant must expire in the future.
-pub(super) fn current_levels(
+pub(crate) fn current_levels(
     cx: &TurnContext<'_, '_>,
     subject: &Subject,
 ) -> Result<Levels, StoreError> {
     Ok(grants::get(cx.tx, subject)?.map(|held| levels_at(&held, cx.wall())).unwrap_or_default())
+}
+
+/// Moves the levels of a grant that widen permissions to the review list. Its blocks stay in effect. Returns false if
+/// it has no such level, or if this device cannot sign.
+pub(crate) fn move_to_review(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    grant: &VerifiedGrant,
+) -> Result<bool, StoreError> {
+    let Ok(ready) = engine.active_member() else { return Ok(false) };
+    let resigned = resign(grant, &ready.keys.identity.signing, cx.wall().max(grant.ts), false);
+    let Some(Resigned { grant: kept, lapsed }) =
+        resigned.ok().filter(|resigned| !resigned.lapsed.is_empty())
+    else {
+        return Ok(false);
+    };
+    match kept {
+        Some(kept) => grants::put(cx.tx, &kept)?,
+        None => grants::delete(cx.tx, &grant.subject)?,
+    }
+    let said = LapsedLevels { ts: grant.ts, id: grant.id, levels: lapsed };
+    let row = LapsedGrantRow { subject: grant.subject.clone(), said, at: cx.wall() };
+    grants::add_to_review(cx.tx, &row).map(|()| true)
 }

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use messaging_core::consent::{Resigned, Subject, VerifiedGrant, resign};
+use messaging_core::consent::{Subject, VerifiedGrant};
 use messaging_core::ids::PersonId;
 use messaging_core::roster::{Op, Roster};
 use messaging_core::time::Ms;
@@ -16,8 +16,7 @@ use messaging_store::StoreError;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
 use crate::realm::RealmDevice;
-use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
-use crate::store::{channel_members, send_grants};
+use crate::store::{channel_members, grants, send_grants};
 use crate::turn::ctx::TurnContext;
 
 /// Makes a person's permissions lapse if this was their last device.
@@ -87,7 +86,12 @@ pub(crate) fn on_device_added(
             "{person} is in the team again, with new keys on '{label}'. Check that it is the same person before you allow them anything.{advice}"
         )
     } else if grant.is_some_and(|grant| grant.trusts_until(cx.wall()).is_some()) {
-        format!("{person}, whom you trust, has a new device '{label}'. Its agents are trusted too.")
+        let effect = if engine.realm.is_confirmed(machine) {
+            "Its agents are trusted too."
+        } else {
+            "Somebody else invited it, so it is not trusted until you run `messaging device confirm`."
+        };
+        format!("{person}, whom you trust, has a new device '{label}'. {effect}")
     } else {
         return Ok(());
     };
@@ -111,31 +115,16 @@ pub(crate) fn last_departure_times(roster: &Roster) -> BTreeMap<PersonId, Ms> {
     departures
 }
 
-/// Moves the levels of a grant that widen permissions to the review list. Its blocks stay in
-/// effect.
+/// Moves the permissions that a grant gives a departed person to the review list.
 fn suspend_permissions(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     grant: &VerifiedGrant,
 ) -> Result<(), StoreError> {
-    let (Ok(ready), Subject::Person(person)) = (engine.active_member(), &grant.subject) else {
+    let Subject::Person(person) = &grant.subject else { return Ok(()) };
+    if !super::grants::move_to_review(engine, cx, grant)? {
         return Ok(());
-    };
-    let resigned = resign(grant, &ready.keys.identity.signing, cx.wall().max(grant.ts), false);
-    let Some(Resigned { grant: kept, lapsed }) =
-        resigned.ok().filter(|resigned| !resigned.lapsed.is_empty())
-    else {
-        return Ok(());
-    };
-    match kept {
-        Some(kept) => grants::put(cx.tx, &kept)?,
-        None => grants::delete(cx.tx, &grant.subject)?,
     }
-    let lapsed_levels = LapsedLevels { ts: grant.ts, id: grant.id, levels: lapsed };
-    grants::add_to_review(
-        cx.tx,
-        &LapsedGrantRow { subject: grant.subject.clone(), said: lapsed_levels, at: cx.wall() },
-    )?;
     let text = format!(
         "{person} left the team, so the permissions that you gave them have lapsed. See `messaging grant review`."
     );

@@ -15,8 +15,10 @@ use crate::access::permissions::is_grant_effective;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
+use crate::people::notices::{self, NewAlert};
 use crate::realm::home::HomeIdentity;
 use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
+use crate::store::kv;
 use crate::turn::ctx::TurnContext;
 
 /// Runs the checks that `ConsentState::mark_due` scheduled.
@@ -33,6 +35,7 @@ pub(crate) fn run_due(
         // converge when each sends all its remaining grants.
         grants::mark_all_unsynced(cx.tx)?;
     }
+    review_restored_grants(engine, cx)?;
     super::names::lapse_departed_grants(engine, cx)?;
     let (again, about) = re_sign(engine, cx)?;
     if !about.is_empty() {
@@ -45,6 +48,31 @@ pub(crate) fn run_due(
         cards::send_card_to_subject(engine, cx, subject)?;
     }
     send_due_snapshots(engine, cx)
+}
+
+/// Moves the permissions that a restore has brought back to the review list, because the person may have ended them
+/// since the backup. Those that are still in effect on another of their devices return from there.
+fn review_restored_grants(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+) -> Result<(), StoreError> {
+    if kv::take(cx.tx, kv::GRANTS_RESTORED)?.is_none() {
+        return Ok(());
+    }
+    let mut has_moved_any = false;
+    for grant in grants::all(cx.tx)? {
+        has_moved_any |= super::grants::move_to_review(engine, cx, &grant)?;
+    }
+    if !has_moved_any {
+        return Ok(());
+    }
+
+    engine.consent.recheck_mail();
+    key_directory::sync_discoverable(engine, cx)?;
+    let text = "Since a restore, the permissions that you gave wait for your yes, because you may have ended some after \
+                the backup. Blocks still apply. See `messaging grant review`.";
+    let source = format!("restored_grants_{}", cx.wall().0);
+    notices::alert(engine, cx, NewAlert::new(source, text.to_owned(), cx.wall()))
 }
 
 /// Re-signs the grants of the device that this one replaces, with all their levels. The person's

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::{
-    GrantDraft, Levels, VerifiedGrant, prefer, resign, sign_lapse, verify_grant,
+    ChatLevel, GrantDraft, Levels, VerifiedGrant, prefer, resign, sign_lapse, verify_grant,
 };
 use messaging_core::conv::Sync;
 use messaging_core::envelope::{Envelope, SealedType};
@@ -19,6 +19,7 @@ use crate::access::permissions::{is_device_of_person, is_grant_effective};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::key_directory;
+use crate::people::notices::{self, NewAlert};
 use crate::realm::EnvelopeRecipient;
 use crate::store::grants::{self, LapsedGrantRow, LapsedLevels};
 use crate::transport::outbound::{self, UnsealedEnvelope};
@@ -38,10 +39,27 @@ pub(crate) fn send_to_own_devices(
     Ok(())
 }
 
-/// Returns the person's other current devices.
+/// Sends a restored device the grants that restrict somebody, since it has lost those that are newer than its backup.
+pub(crate) fn send_restrictions(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    device: &MachineId,
+) -> Result<(), StoreError> {
+    let Some(to) = other_own_devices(engine).into_iter().find(|own| own.device == *device) else {
+        return Ok(());
+    };
+    let mut restricting = grants::all(cx.tx)?;
+    restricting.retain(|grant| !grant.levels().restricting().is_empty());
+    send(engine, cx, &to, Sync::Grant, &restricting)
+}
+
+/// Returns the person's other devices that are confirmed.
 pub(super) fn other_own_devices(engine: &DaemonEngine) -> Vec<EnvelopeRecipient> {
     let Some((machine, person)) = engine.own_device_and_person() else { return Vec::new() };
-    let devices = engine.realm.devices_of(&person).filter(|member| member.machine != machine);
+    let devices = engine
+        .realm
+        .devices_of(&person)
+        .filter(|member| member.machine != machine && engine.realm.is_confirmed(&member.machine));
     devices.map(|member| EnvelopeRecipient::of(member, None)).collect()
 }
 
@@ -204,6 +222,18 @@ fn remaining_grant(
     Ok(part.ok().and_then(|part| part.grant))
 }
 
+/// Whether a grant restricts somebody, allows nothing, and keeps the restrictions of the grant that it would replace.
+fn only_restricts(grant: &VerifiedGrant, held: Option<&VerifiedGrant>) -> bool {
+    let new = grant.levels();
+    let old = held.map(|held| held.levels().restricting()).unwrap_or_default();
+    !new.is_empty()
+        && new.widening().is_empty()
+        && (old.chat.is_none() || old.chat == new.chat || new.chat == Some(ChatLevel::Blocked))
+        && (old.agent_mail.is_none() || old.agent_mail == new.agent_mail)
+        && (old.ask.is_none() || old.ask == new.ask)
+        && (old.discoverable.is_none() || old.discoverable == new.discoverable)
+}
+
 /// Stores a grant if it takes precedence over the stored one for its subject. Returns the grant if
 /// it is back in effect because a later grant, which had replaced it, has lapsed.
 fn merge(
@@ -224,11 +254,15 @@ fn merge(
     if grant.ts > cx.wall().plus(CLOCK_SKEW_MS) {
         return Ok(Err(Code::Expired));
     }
+    let held = grants::get(cx.tx, &grant.subject)?;
+    // The signer sends its grants again once it learns that it is confirmed.
+    if !engine.realm.is_confirmed(&grant.by) && !only_restricts(&grant, held.as_ref()) {
+        return Ok(Err(Code::Forbidden));
+    }
     if grant.is_clear() && grant.resigned_at.is_some() {
         return apply_lapsed_grant(engine, cx, &grant).map(Ok);
     }
 
-    let held = grants::get(cx.tx, &grant.subject)?;
     if held.is_none() && grants::count(cx.tx)? >= GRANTS_PER_PERSON as u64 {
         return Ok(Err(Code::RateLimited));
     }
@@ -246,6 +280,16 @@ fn merge(
 
     grants::put(cx.tx, &grant)?;
     grants::remove_from_review(cx.tx, &grant)?;
+    if let Some(signer) =
+        engine.realm.device(&grant.by).filter(|by| !engine.realm.is_confirmed(&by.machine))
+    {
+        let text = format!(
+            "The device '{}', which you have not confirmed, has blocked or limited somebody in your name. See `messaging grant list`.",
+            signer.label
+        );
+        let source = format!("restricted_{}", grant.id);
+        notices::alert(engine, cx, NewAlert::new(source, text, cx.wall()))?;
+    }
     requests::apply_grant(engine, cx, &grant)?;
     // Devices that replaced this grant with the lapsed one must be sent it again.
     Ok(Ok(is_older.then_some(grant)))

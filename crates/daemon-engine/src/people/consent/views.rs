@@ -122,6 +122,7 @@ pub(crate) fn held_request(rules: &AccessRules<'_>, row: HeldRequestRow) -> Opti
     let mut reasons = hold_reasons(realm, &shown);
     reasons.cause =
         if rules.was_removed(&row.device) { Some(HoldCause::RemovedDevice) } else { shown.cause };
+    reasons.unconfirmed = rules.is_unconfirmed_namesake(&row.person, &row.device);
     let view = messaging_ipc::shapes::HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),

@@ -126,8 +126,8 @@ fn store_page(
     page: impl Iterator<Item = HistoryLine>,
 ) -> Result<(), StoreError> {
     let now = cx.wall();
-    let expired_until = chats::enforced_days(engine.config.retention.chats, cx)?
-        .map(|days| now.minus(u64::from(days) * 86_400_000));
+    let expired_until =
+        engine.config.retention.chats.days().map(|days| now.minus(u64::from(days) * 86_400_000));
     let mut names = ChannelNameCache::default();
     let mut last_copies = BTreeMap::new();
     let mut read_rooms = BTreeSet::new();
@@ -182,9 +182,6 @@ fn store_page(
 
     for room in &read_rooms {
         lines::advance_cursor(cx.tx, room)?;
-    }
-    if let Some(copy) = last_copies.values().next() {
-        chats::enforce_limit(engine, cx, copy)?;
     }
     for copy in last_copies.values() {
         announce(engine, cx, &mut names, copy)?;

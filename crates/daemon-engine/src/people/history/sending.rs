@@ -48,7 +48,7 @@ pub(super) fn send_next_signal(
     }
 
     let mut progress = stored.clone();
-    progress.kept_days = chats::enforced_days(engine.config.retention.chats, cx)?;
+    progress.kept_days = engine.config.retention.chats.days();
     // A longer limit wants the messages that the shorter one dropped.
     if progress.kept_days.unwrap_or(u16::MAX) > stored.kept_days.unwrap_or(u16::MAX) {
         tombstones::forget_those_of_limits(cx.tx)?;

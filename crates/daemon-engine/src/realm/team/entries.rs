@@ -7,7 +7,7 @@ use messaging_core::roster::{Applied, Entry, EntryStanding, Live, Op, Roster};
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::{RealmState, TeamRealmState};
+use super::{Confirmations, RealmState, TeamRealmState};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::membership::changes::{on_device_added, on_device_removed};
@@ -36,6 +36,7 @@ impl RealmState {
     fn apply(&mut self, raw: &Value, live: Option<Live>) -> Result<Applied, Failure> {
         let team = self.as_team_mut().ok_or(Failure::new(Code::NotMember, "team"))?;
         let applied = team.roster.apply(raw, live)?;
+        team.confirmations.on_roster_changed();
         // Only this one device can have changed. Rebuilding the whole map for each entry would be
         // slow on a long chain.
         if let Some(machine) = affected_device(applied.entry.op()) {
@@ -242,8 +243,12 @@ pub(crate) fn adopt_roster(
     kv::set(cx.tx, kv::REALM_ID, team.as_str())?;
     kv::set(cx.tx, kv::IDENTITY_MACHINE, machine.as_str())?;
     kv::set_identity_config(cx.tx, config)?;
-    engine.realm =
-        RealmState::from_roster(TeamRealmState { roster: verified, ..TeamRealmState::default() });
+    let confirmations = Confirmations::load(cx.tx)?;
+    engine.realm = RealmState::from_roster(TeamRealmState {
+        roster: verified,
+        confirmations,
+        ..TeamRealmState::default()
+    });
     engine.home.machine = Some(machine);
     engine.config.relay.clone_from(&config.relay);
     engine.config.relay_access = config.relay_access.clone();

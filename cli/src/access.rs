@@ -133,6 +133,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
             "device approver list",
             "device approver remove",
             "device bind",
+            "device confirm",
             "device history add",
             "device history list",
             "device history remove",

@@ -43,7 +43,7 @@ pub(crate) enum CliRecipient {
 type AgentNameAndLabel = (SessionName, Option<Label>);
 
 impl CliRecipient {
-    /// Parses an address. `channel:<name>` is an alias for `#<name>`.
+    /// Parses an address. `channel:<name>` is an alias for `#<name>`, and `person:<name>` is never an agent.
     pub(crate) fn parse(text: &str) -> Result<Self, CliError> {
         let text = &input::address(text);
         let invalid_address_error = || {
@@ -75,6 +75,11 @@ impl CliRecipient {
         if let Some(own) = text.strip_prefix("me/") {
             let (name, label) = parse_name_and_label(own)?;
             return Ok(Self::MyAgent(name, label));
+        }
+
+        if let Some(name) = text.strip_prefix("person:") {
+            let person = PersonId::parse(name).map_err(|_| invalid_address_error())?;
+            return Ok(Self::Named(Target::Person(person)));
         }
 
         let (person, theirs) = match text.split_once('/') {
@@ -213,6 +218,7 @@ pub(crate) async fn reported_name(
     to: &Target,
 ) -> String {
     let typed = input::address(typed);
+    let typed = typed.strip_prefix("person:").unwrap_or(&typed).to_owned();
     let id = match to {
         Target::Person(id) if id.is_hosted() => id,
         _ => return typed,

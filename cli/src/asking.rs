@@ -400,6 +400,7 @@ async fn list_inbox(
         key: posted.key.clone(),
         unread_only,
         limit: Count::clamped(u64::MAX),
+        id_suffix: None,
         before: None,
     };
     Ok(posted.link.call::<call::InboxList>(&params).await?.items)

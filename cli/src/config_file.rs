@@ -96,6 +96,12 @@ impl<'a> ConfigFile<'a> {
             .map(drop)
     }
 
+    /// Sets a setting to a word.
+    pub(crate) fn set_word(home: &'a Path, key: &str, word: &str) -> Result<(), CliError> {
+        Self::set_or_remove_key(home, &SettingName::parse_editable(key)?, Some(&word.into()))
+            .map(drop)
+    }
+
     /// Returns the text without the keys that identify the home's team, for use in a new home.
     pub(crate) fn without_names(&self) -> Result<String, CliError> {
         let text = TEAM_KEYS

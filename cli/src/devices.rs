@@ -1,6 +1,7 @@
 //! Labels and describes a person's devices.
 //! Spec: §11
 
+pub(crate) mod confirming;
 pub(crate) mod history;
 pub(crate) mod inviter;
 

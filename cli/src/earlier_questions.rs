@@ -1,23 +1,21 @@
 //! Finds what has been asked and answered about a line, in the mail that this device keeps.
 //! Spec: §11 "Answers"
 
-use std::collections::BTreeMap;
-
-use messaging_core::ids::{Address, PersonId, Ulid};
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::{ExportMail, Held};
 use messaging_ipc::params::archive::SearchMail;
 use messaging_ipc::results::archive::HeldMail;
-use messaging_ipc::scalars::{Count, Str, Target};
+use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::Direction;
 use messaging_transcripts::{CodeQuestion, QuestionSubject};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
 
-/// How many pages of one correspondence are read, with 200 messages on each.
-const MAX_PAGES: usize = 50;
+/// How many pages of questions and replies are read, with 200 messages on each.
+const MAX_PAGES: usize = 10;
 
 /// A question about the same code.
 pub(crate) struct EarlierQuestion {
@@ -53,30 +51,24 @@ pub(crate) async fn find(
     };
     let hits = link.call::<call::MailSearch>(&search).await?.hits;
 
-    // A hit has neither the whole text nor the answer. The hits come newest first, so the oldest time remains.
-    let starts: BTreeMap<_, _> = hits
-        .into_iter()
-        .filter(|hit| hit.direction == direction)
-        .filter_map(|hit| Some(((hit.peer.person, hit.peer.agent?), hit.at)))
-        .collect();
-    let mut questions = Vec::new();
-    for ((person, session), since) in starts {
-        let mail = export(link, Address { person, session, label: None }, since).await?;
-        let asked = mail.iter().filter(|message| message.direction == direction);
-        questions.extend(asked.filter_map(|question| describe(question, &mail, subject)));
-    }
+    // A hit has neither the whole text nor the answer.
+    let ids = hits.iter().filter(|hit| hit.direction == direction).map(|hit| hit.id);
+    let Ok(ids) = List::new(ids.collect()) else { return Ok(Vec::new()) };
+    let mail = export(link, ids).await?;
+    let asked = mail.iter().filter(|message| message.direction == direction);
+    let mut questions: Vec<_> =
+        asked.filter_map(|question| describe(question, &mail, subject)).collect();
     questions.sort_by_key(|question| question.at);
     Ok(questions)
 }
 
+/// Returns these questions with their replies.
 async fn export(
     link: &DaemonLink<'_>,
-    peer: Address,
-    since: Ms,
+    questions: List<Ulid, 1, 200>,
 ) -> Result<Vec<HeldMail>, CliError> {
     let mut params = ExportMail::default();
-    params.with = Some(Target::Agent(peer));
-    params.since = Some(since);
+    params.questions = Some(questions);
     params.limit = Count::clamped(u64::MAX);
 
     let mut mail = Vec::new();
@@ -105,7 +97,9 @@ fn describe(
     }
 
     let is_reply = |reply: &&HeldMail| {
-        reply.reply_to == Some(question.id) && reply.direction != question.direction
+        reply.reply_to == Some(question.id)
+            && reply.direction != question.direction
+            && reply.peer.person == question.peer.person
     };
     let reply = mail.iter().rev().find(is_reply);
     let answer = match reply {

@@ -41,6 +41,8 @@ pub(crate) struct CliEnvironment {
     pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
     pub(crate) desktop: bool,
+    /// `SSH_CONNECTION` is set. A forwarded display is no desktop session.
+    pub(crate) is_over_ssh: bool,
     /// `APPDATA`, on Windows.
     pub(crate) roaming: Option<PathBuf>,
     /// `PATH`.
@@ -75,6 +77,7 @@ impl CliEnvironment {
                 && ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]
                     .into_iter()
                     .any(|name| variable(name).is_some()),
+            is_over_ssh: variable("SSH_CONNECTION").is_some(),
             path: variable("PATH"),
             network: NetworkVariables::read(variable),
         }

@@ -107,9 +107,11 @@ pub(crate) async fn save(
         rename_autoloaded_files(&mut entries);
     }
     // An error may name a file, and the sender chose that name.
-    save_in(context, SaveFolder::open(folder)?, entries).await.map_err(|fault| CliError {
-        message: context.screen.fence_for_model(&fault.message, from, FenceKind::Name).into(),
-        ..fault
+    save_in(context, SaveFolder::open_for_person(folder)?, entries).await.map_err(|fault| {
+        CliError {
+            message: context.screen.fence_for_model(&fault.message, from, FenceKind::Name).into(),
+            ..fault
+        }
     })
 }
 

@@ -6,10 +6,12 @@ pub(crate) mod errors;
 use std::path::PathBuf;
 
 use messaging_harness::settings::UserSettingsDirs;
-use messaging_harness::setup::OtherAccount;
-use messaging_harness::setup::{DesiredSetup, HarnessSetupPlan, SetupFileAction};
+use messaging_harness::setup::{
+    DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, OtherAccount, SetupFileAction,
+};
 use messaging_harness::table::Harness;
 use messaging_harness::version::HarnessVersion;
+use messaging_runtime::files;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -174,4 +176,28 @@ pub(crate) fn describe_other_accounts(context: &CliContext, harness: Harness) ->
         }
     };
     OtherAccount::all(harness, &settings_dirs, &home).into_iter().map(describe).collect()
+}
+
+/// Returns the home for which a harness is set up.
+pub(crate) fn home_of_setup(
+    installed: &InstalledHarnessSetup,
+    places: &UserSettingsDirs,
+) -> PathBuf {
+    let home = installed.server.iter().skip_while(|word| *word != "--home").nth(1);
+    home.map_or_else(|| places.user.join(".messaging"), PathBuf::from)
+}
+
+/// Returns the home that a harness uses now, if set-up would take it away from there.
+pub(crate) fn other_home_of(
+    context: &CliContext,
+    installed: &InstalledHarnessSetup,
+    places: &UserSettingsDirs,
+) -> Result<Option<PathBuf>, CliError> {
+    // A supervising host's daemon is named by its sockets.
+    if installed.server.is_empty() || installed.server.iter().any(|word| word == "--run") {
+        return Ok(None);
+    }
+    let other = home_of_setup(installed, places);
+    let is_other = files::real(&other).ok() != files::real(context.home()?).ok();
+    Ok((is_other && other.join("identity.json").exists()).then_some(other))
 }

@@ -20,7 +20,7 @@ use serde_json::{Value, json};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::home::{keyring_advice, server_problems};
+use crate::home::{keyring, server_problems};
 use crate::screen::{OutputSettings, TextStyle};
 use crate::status_report::StatusCommandData;
 use crate::team::hosted_relay::probe;
@@ -168,6 +168,7 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
         checks.push(files::check_store(&home, pid.is_some() || socket_denied));
     }
 
+    checks.extend(files::stored_size(&home));
     checks.push(files::store_log(&home));
     checks.push(files::check_log(&home, context.screen.now));
     checks.extend(harnesses::check_all_harnesses(context, link.as_ref()).await);
@@ -179,10 +180,8 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     }) {
         checks.extend(harnesses::check_any_is_set_up(context));
     }
-    checks.extend(
-        keyring_advice::keyring_advice(context).map(|advice| DoctorCheck::ok("keyring", advice)),
-    );
-    if !context.caller().is_agent() && keyring_advice::is_keyring_closed(context) {
+    checks.extend(keyring::advice(context).map(|advice| DoctorCheck::ok("keyring", advice)));
+    if !context.caller().is_agent() && keyring::is_closed(context) {
         let message = "the keyring with this device's keys is locked or does not answer, so the daemon cannot start";
         checks.push(
             DoctorCheck::warn(

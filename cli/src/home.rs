@@ -3,7 +3,7 @@
 
 pub(crate) mod backup_list;
 pub(crate) mod inventory;
-pub(crate) mod keyring_advice;
+pub(crate) mod keyring;
 pub(crate) mod server_problems;
 pub(crate) mod switch;
 pub(crate) mod team_archive;

@@ -16,9 +16,7 @@ use messaging_ipc::params::inbox::{GetItem, ListItems, ListSent, ReadItem};
 use messaging_ipc::params::task::{ListAll, ListTasks};
 use messaging_ipc::results::inbox::{InboxPage, ItemRead};
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{
-    A2aObject, EntryCursor, InboxItem, InboxStage, TaskListItem, TaskRole,
-};
+use messaging_ipc::shapes::{A2aObject, InboxItem, InboxStage, TaskListItem, TaskRole};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -28,7 +26,7 @@ use crate::team::membership::fetch_daemon_status;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct MailboxItemRef(pub(crate) Reference);
 
-/// The maximum number of pages searched for an id suffix.
+/// The maximum number of pages of tasks that are listed.
 const PAGES: usize = 20;
 
 impl FromStr for MailboxItemRef {
@@ -74,29 +72,19 @@ impl MailboxItemRef {
                 Ok(newest.id)
             }
             Reference::End(end) => {
-                let mut ids = Vec::new();
-                let mut before = None;
-                for _ in 0..PAGES {
-                    let page = fetch_inbox_page(link, key, 200, before).await?;
-                    ids.extend(page.items.iter().flat_map(|item| [Some(item.id), item.task_id]));
-                    before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });
-                    if !page.more || before.is_none() {
-                        break;
-                    }
-                }
-                let mut before = None;
-                for _ in 0..PAGES {
-                    let limit = Count::clamped(200);
-                    let list_params =
-                        ListSent { key: key.clone(), unanswered: false, limit, before };
-                    let page = link.call::<call::SentList>(&list_params).await?;
-                    ids.extend(page.items.iter().flat_map(|item| [Some(item.id), item.task_id]));
-                    before = page.items.last().map(|item| EntryCursor { at: item.at, id: item.id });
-                    if !page.more || before.is_none() {
-                        break;
-                    }
-                }
-                single_id_with_suffix(end, ids.into_iter().flatten())
+                let id_suffix = Some(Str::new(end.clone())?);
+                let received = fetch_inbox_page(link, key, 200, id_suffix.clone()).await?.items;
+                let params = ListSent {
+                    key: key.clone(),
+                    unanswered: false,
+                    limit: Count::clamped(200),
+                    id_suffix,
+                    before: None,
+                };
+                let sent = link.call::<call::SentList>(&params).await?.items;
+                let ids = (received.iter().map(|item| [Some(item.id), item.task_id]))
+                    .chain(sent.iter().map(|item| [Some(item.id), item.task_id]));
+                single_id_with_suffix(end, ids.flatten().flatten())
             }
         }
     }
@@ -340,10 +328,11 @@ async fn fetch_inbox_page(
     link: &DaemonLink<'_>,
     key: &SessionKey,
     limit: u64,
-    before: Option<EntryCursor>,
+    id_suffix: Option<Str<4, 26>>,
 ) -> Result<InboxPage, CliError> {
     let limit = Count::clamped(limit);
-    let list_params = ListItems { key: key.clone(), unread_only: false, limit, before };
+    let list_params =
+        ListItems { key: key.clone(), unread_only: false, limit, id_suffix, before: None };
     link.call::<call::InboxList>(&list_params).await
 }
 

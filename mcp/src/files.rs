@@ -67,10 +67,7 @@ pub(crate) async fn save(
             return Err(Error::new(Code::NotFound, "this item has no files", ""));
         }
         rename_autoloaded_files(&mut entries);
-        let saved = SaveFolder::open(&root)?
-            .open_subfolder(SAVED)?
-            .open_subfolder(id.as_str())?
-            .save(&entries, &place, &mut |_| {});
+        let saved = SaveFolder::for_agent(&root, &id)?.save(&entries, &place, &mut |_| {});
         // Errors are shown outside the delimiters that mark untrusted text, so they must not
         // contain the sender's file names.
         let strip_file_names = |error: Error| {

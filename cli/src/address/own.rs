@@ -28,13 +28,25 @@ impl CliRecipient {
         }
     }
 
-    /// Parses any address. A short name is an agent's only if no teammate or colleague has it.
-    /// A worker's name is not looked up in the directory, so only a known colleague takes it.
+    /// Parses any address. A worker's name is not looked up in the directory, so only a known colleague competes for it.
+    ///
+    /// Errors: `ambiguous_address` for a short name that both an agent and a teammate or colleague have.
     pub(crate) async fn parse_any(context: &CliContext, text: &str) -> Result<Self, CliError> {
         let Some(agent) = find_own_agent(context, text).await.transpose() else {
             return parse_or_correct(context, text).await;
         };
         let Ok(person) = Self::parse(text) else { return agent };
+
+        let ambiguous_error = || {
+            let name = input::address(text);
+            CliError::new(
+                Code::AmbiguousAddress,
+                format!("{name} is both one of your agents and a colleague"),
+            )
+            .with_remedy(format!(
+                "write me/{name} for the agent, or person:{name} for the colleague."
+            ))
+        };
 
         let link = context.connect().await?;
         if let Self::Named(Target::Person(name)) = &person
@@ -56,14 +68,14 @@ impl CliRecipient {
 
             // An outsider can choose any handle, so theirs never takes an agent's name.
             let mut namesakes = persons.iter().filter(|other| has_handle(other, name.as_str()));
-            return if namesakes.any(is_colleague) { Ok(person) } else { agent };
+            return if namesakes.any(is_colleague) { Err(ambiguous_error()) } else { agent };
         }
 
         let known_person_check =
             async { check_known(&link, Some(&person.clone().resolve(&link).await?)).await };
         match known_person_check.await {
             Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => agent,
-            _ => Ok(person),
+            _ => Err(ambiguous_error()),
         }
     }
 }

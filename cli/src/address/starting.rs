@@ -30,7 +30,7 @@ pub(crate) async fn parse_starting_agent(
     context: &CliContext,
     typed: &str,
 ) -> Result<CliRecipient, CliError> {
-    let recipient = CliRecipient::parse_agent(context, typed).await?;
+    let recipient = CliRecipient::parse_any(context, typed).await?;
     let CliRecipient::Named(Target::Person(name)) = &recipient else {
         return Ok(recipient);
     };

@@ -4,6 +4,7 @@
 mod add;
 mod approver;
 mod bind;
+mod confirm;
 mod history;
 mod list;
 mod remove;
@@ -31,6 +32,7 @@ pub(crate) enum DeviceCommand {
     Status(status::DeviceStatusArgs),
     #[command(alias = "rm")]
     Remove(remove::DeviceRemoveArgs),
+    Confirm(confirm::DeviceConfirmArgs),
     Bind(bind::DeviceBindArgs),
     #[command(subcommand)]
     Approver(approver::DeviceApproverCommand),
@@ -46,6 +48,7 @@ impl DeviceCommand {
             Self::Status(command) => command.run(context).await,
             Self::Remove(command) => command.run(context).await,
             Self::History(command) => command.run(context).await,
+            Self::Confirm(command) => command.run(context).await,
             Self::Bind(command) => command.run(context).await,
             Self::Approver(command) => command.run(context).await,
         }

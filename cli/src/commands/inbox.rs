@@ -56,6 +56,7 @@ impl InboxArgs {
             key: mailbox_key,
             unread_only: !self.all,
             limit: Count::clamped(self.limit),
+            id_suffix: None,
             before: None,
         };
         let page = link.call::<call::InboxList>(&list_params).await?;

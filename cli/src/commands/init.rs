@@ -18,17 +18,20 @@ use messaging_harness::table::Harness;
 use messaging_ipc::current::call;
 use messaging_ipc::latest::DaemonStatus;
 use messaging_ipc::params::Nothing;
+use messaging_runtime::files::{self, IoResultExt as _};
 use serde_json::json;
 
 use crate::config_file::ConfigFile;
 use crate::context::CliContext;
 use crate::control::startup::DaemonStartupPlan;
+use crate::devices::confirming::ConfirmDevicesArgs;
 use crate::devices::history;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::harness_setup::describe_other_accounts;
 use crate::health::platform::{LOCAL_HOME, shared_home_warning};
-use crate::home::{keyring_advice, switch};
+use crate::home::inventory::HomeFileInventory;
+use crate::home::{keyring, switch};
 use crate::mailbox::CliMailbox;
 use crate::network::NetworkVariablesPlan;
 use crate::prompt::plan;
@@ -79,6 +82,8 @@ pub(crate) struct InitArgs {
     #[arg(long, value_name = "ROUTE", requires = "key")]
     route: Option<RelayRoute>,
     #[command(flatten)]
+    own_devices: ConfirmDevicesArgs,
+    #[command(flatten)]
     token: RendezvousTokenArgs,
     #[command(flatten)]
     steps: InitStepsArgs,
@@ -104,7 +109,7 @@ pub(super) struct InitStepsArgs {
 impl InitArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let invite = match &self.join {
-            Some(ticket) => Some(ParsedInviteTicket::read(ticket).await?),
+            Some(ticket) => Some(ParsedInviteTicket::read(ticket, self.own_devices).await?),
             None => None,
         };
         let token = self.token.read_for_route(self.route.as_ref())?;
@@ -166,6 +171,7 @@ pub(super) struct InitPlan {
     team_plan: InitTeamPlan,
     harness_plan: InitHarnessPlan,
     should_offer_notifications: bool,
+    uses_keyring: bool,
     skipped: InitStepsArgs,
 }
 
@@ -201,13 +207,18 @@ impl InitPlan {
         };
         let network_plan =
             NetworkVariablesPlan::new(&context.home()?, &context.environment.network);
+        let uses_keyring = keyring::is_default_store(context, &startup_plan)?;
+        let is_in_keyring = keyring::is_pointer(&context.home()?.join(keyring::IDENTITY));
         let mut steps = [
             network_plan.steps(startup_plan.is_running),
             startup_plan.steps(),
             team_plan.steps(),
-            harness_plan.steps(),
+            harness_plan.steps(uses_keyring || is_in_keyring),
         ]
         .concat();
+        if uses_keyring && !is_in_keyring {
+            steps.push("Store your keys in your keyring".to_owned());
+        }
         let should_offer_notifications =
             !skipped.no_notify && offers_notifications(context, &startup_plan)?;
         if should_offer_notifications {
@@ -227,6 +238,7 @@ impl InitPlan {
             team_plan,
             harness_plan,
             should_offer_notifications,
+            uses_keyring,
             skipped,
         })
     }
@@ -245,6 +257,7 @@ impl InitPlan {
             team_plan,
             mut harness_plan,
             should_offer_notifications,
+            uses_keyring,
             skipped,
         } = self;
         switch::finish(context).await?;
@@ -254,10 +267,19 @@ impl InitPlan {
         network_plan.apply(context).await?;
         startup_plan.apply(context).await?;
         let archive = team_plan.apply(context, &startup_plan).await?;
+        if uses_keyring {
+            keyring::move_keys(context, &startup_plan).await?;
+        }
+        // A folder that also has other files is the person's own.
+        let home = context.home()?;
+        if HomeFileInventory::scan(&home, &[]).is_ok_and(|inventory| inventory.others.is_empty()) {
+            files::hide_from_git(&home).with_path("write", &home)?;
+        }
         let link = context.connect().await?;
         CliMailbox::of(context, None)?.open(&link).await?;
         harness_plan.apply();
         if let Some(invite) = team_plan.invite() {
+            invite.own_devices.settle(context, &link).await?;
             invite.inviter.offer_as_approver(context, &link).await;
             history::offer_links(context, &link, |_| true).await;
         }
@@ -281,13 +303,7 @@ impl InitPlan {
                 facts.add(harness.title(), words);
             }
         }
-        if ConfigFile::read(&context.home()?)?
-            .get(&["retention", "transcriptDays"])?
-            .is_some_and(|days| days == 0)
-        {
-            facts.add("Chats", "kept for good; `retention.transcriptDays` sets a limit");
-        }
-        facts.add_optional("Keys", keyring_advice::keyring_advice(context));
+        facts.add_optional("Keys", keyring::advice(context));
         for (_, why) in &problems {
             facts.add("Problem", why);
         }

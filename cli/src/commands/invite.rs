@@ -25,7 +25,8 @@ use crate::team::token;
 /// MESSAGING_RENDEZVOUS is the default of --rendezvous. Without either, the plan proposes the public servers of the
 /// company n0, which --yes alone never accepts.
 ///
-/// Anyone who has the line can join as that person, once, so send it privately.
+/// Anyone who has the line can join as that person, once, so send it privately. If the name is in the team already, it
+/// asks first.
 ///
 /// Examples:
 ///   messaging invite bob

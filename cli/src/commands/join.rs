@@ -5,6 +5,7 @@ use messaging_core::ids::Label;
 
 use super::init::InitStepsArgs;
 use crate::context::CliContext;
+use crate::devices::confirming::ConfirmDevicesArgs;
 use crate::error::CliError;
 use crate::render::CliOutput;
 use crate::team::membership::{InitTeamOptions, ParsedInviteTicket};
@@ -13,6 +14,8 @@ use crate::team::membership::{InitTeamOptions, ParsedInviteTicket};
 ///
 /// Paste the line from `messaging invite`. Words, quotes and line breaks around the ticket do no harm. The command does
 /// everything that `messaging init` does. It shows the plan, which names any server that it will contact, and asks once.
+///
+/// If the team has other devices with your name, it asks whether they are yours. A script passes --confirm.
 ///
 /// A personal team that you already have is archived with its keys, under archive/ in messaging's folder. So is a team
 /// with a relay in which you are the only person, unless you give --yes.
@@ -35,12 +38,15 @@ pub(crate) struct JoinArgs {
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
     #[command(flatten)]
+    own_devices: ConfirmDevicesArgs,
+    #[command(flatten)]
     steps: InitStepsArgs,
 }
 
 impl JoinArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let invite = Some(ParsedInviteTicket::read(&self.invitation.join(" ")).await?);
+        let invite =
+            Some(ParsedInviteTicket::read(&self.invitation.join(" "), self.own_devices).await?);
         let options = InitTeamOptions {
             invite,
             may_rejoin: true,

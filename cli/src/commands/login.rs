@@ -36,7 +36,7 @@ use crate::team::membership::InitTeamOptions;
 /// another. The command prints a URL, a code and this device's fingerprint. Open the URL on any device, type the code
 /// yourself, and compare the fingerprint. Never enter a code that came from another person or a link.
 ///
-/// `messaging status` reminds you to sign in again after 30 days, and a directory may set a limit. Until then this command
+/// `messaging status` reminds you to sign in again after 30 days, and by default a sign-in ends after 45. Until then this command
 /// only prints the same as `messaging device status`, unless you pass --anew.
 ///
 /// After success, a personal team from `messaging init` is archived, under archive/ in messaging's folder. In a terminal,

@@ -104,6 +104,7 @@ impl ReadArgs {
             key: key.clone(),
             unread_only: true,
             limit: Count::clamped(u64::MAX),
+            id_suffix: None,
             before: None,
         };
         let items = link.call::<call::InboxList>(&params).await?.items;

@@ -167,6 +167,7 @@ async fn confirm_last_read(
         key: key.clone(),
         unread_only: false,
         limit: Count::clamped(u64::MAX),
+        id_suffix: None,
         before: None,
     };
     let items = link.call::<call::InboxList>(&list_params).await?.items;

@@ -61,6 +61,7 @@ impl SentArgs {
             key: mailbox_key,
             unanswered: self.unanswered,
             limit: Count::clamped(self.limit),
+            id_suffix: None,
             before: self.before,
         };
         let page = link.call::<call::SentList>(&list_params).await?;

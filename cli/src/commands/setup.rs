@@ -23,7 +23,7 @@ use crate::error::CliError;
 use crate::harness_setup::errors::to_cli_error;
 use crate::harness_setup::{
     action_name, describe_permissions, detect_harness_version, old_version_warning, on_path,
-    untested_version_warning, user_settings_dirs,
+    other_home_of, untested_version_warning, user_settings_dirs,
 };
 use crate::render::path::display_path;
 use crate::render::{self, CliOutput};
@@ -95,6 +95,9 @@ pub(crate) struct SetupArgs {
     /// Turn off the --start-daemon of an earlier setup
     #[arg(long, conflicts_with_all = ["remove", "start_daemon"])]
     no_start_daemon: bool,
+    /// Move a harness that is set up for another messaging folder to this one
+    #[arg(long = "move", conflicts_with = "remove")]
+    moves: bool,
     /// Let the agent use this channel; repeatable
     #[arg(long = "channel", value_name = "NAME", conflicts_with = "remove")]
     channels: Vec<ChannelName>,
@@ -127,6 +130,25 @@ impl SetupArgs {
         let installed =
             installed.or_else(|| has_project_record.then(InstalledHarnessSetup::default));
         if let Some(installed) = &installed {
+            if !self.moves
+                && !self.print
+                && self.project.is_none()
+                && let Some(other) = other_home_of(context, installed, &settings_dirs)?
+            {
+                let other = display_path(&other);
+                let why = format!(
+                    "{} is set up for {other}, so nothing was changed",
+                    self.harness.title()
+                );
+                return Err(CliError::new(Code::InvalidState, why).with_remedy(if self.remove {
+                    format!("to remove it from there, pass --home {other}.")
+                } else {
+                    format!(
+                        "to move all its agents, in every folder, to {}, add --move.",
+                        display_path(&home)
+                    )
+                }));
+            }
             self.keep_naming_and_start(context, &edited_files, installed, &scope);
             if self.add {
                 self.keep_other_options(&edited_files, installed, &scope)?;
@@ -468,6 +490,7 @@ mod tests {
             harness: Harness::Gemini,
             project: None,
             add: false,
+            moves: false,
             remove: false,
             print: false,
             no_hooks: false,

@@ -19,6 +19,7 @@ use sha2::{Digest as _, Sha256};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::home::backup_list::{self, BackupList};
+use crate::home::keyring;
 use crate::render::{CliOutput, safe_line};
 
 /// Back up your messages, contacts and settings while the daemon runs
@@ -58,6 +59,7 @@ impl SnapshotArgs {
             crate::access::require_person(context)?;
         }
         let temp_folder = TempBackupFolder::create(&destination)?;
+        disk::hide_from_git(&temp_folder.path).with_path("write", &temp_folder.path)?;
         if let (Ok(target), Ok(home)) =
             (temp_folder.path.canonicalize(), context.home()?.canonicalize())
             && target.starts_with(home)
@@ -110,8 +112,21 @@ impl SnapshotArgs {
             )
             .with_remedy("keep your older backups, and run `messaging doctor`."));
         }
+        let mut pointers = Vec::new();
         for name in &list.included {
-            files.extend(temp_folder.add_file(&home, name)?);
+            let source = home.join(name);
+            if !keyring::is_pointer(&source) {
+                files.extend(temp_folder.add_file(&home, name)?);
+                continue;
+            }
+            match keyring::export(context, &source).await {
+                Ok(exported) => {
+                    files.push(temp_folder.add_as(&exported.path().join(keyring::IDENTITY), name)?)
+                }
+                Err(fault) if name == keyring::IDENTITY => return Err(fault),
+                // The keys of a team that was archived must not prevent every later backup.
+                Err(_) => pointers.push(name.as_str()),
+            }
         }
         temp_folder
             .write_manifest(&json!({"storeSchema": store_schema, "at": at, "files": files}))?;
@@ -124,11 +139,11 @@ impl SnapshotArgs {
             "Keys are not included. To restore this device you also need a backup made with --with-keys."
         };
         let mut text = format!("{} files, {bytes} bytes\n{keys_note}\n", files.len());
-        if self.with_keys
-            && fs::read_to_string(home.join("identity.json"))
-                .is_ok_and(|keys| !keys.contains("signingKey"))
-        {
-            text += "identity.json only points to the keys in your keychain or keyring, so back that up too.\n";
+        if !pointers.is_empty() {
+            text += &format!(
+                "Left out, because the keyring did not return their keys: {}\n",
+                safe_line(&pointers.join(", "))
+            );
         }
         if !list.unknown.is_empty() {
             text += &format!(
@@ -194,7 +209,7 @@ impl TempBackupFolder {
     fn copy_files(&self, from: &Path, files: &[SnapshotFile]) -> Result<(), CliError> {
         for file in files {
             let name = check_file_name(&file.name)?;
-            let (bytes, sha256) = self.copy_and_hash(from, name)?;
+            let (bytes, sha256) = self.copy_and_hash(&from.join(name), name)?;
             if bytes != file.bytes || sha256 != file.sha256 {
                 return Err(CliError::local_failure(
                     "the backup does not match the daemon's snapshot",
@@ -217,7 +232,7 @@ impl TempBackupFolder {
                 .map_err(io::Error::other)
                 .with_path("copy", &source)
                 .and_then(|()| hash_file(&target)),
-            None => self.copy_and_hash(home, name),
+            None => self.copy_and_hash(&source, name),
         };
         let (bytes, sha256) = match copied {
             Err(_) if !source.exists() => return Ok(None),
@@ -227,16 +242,25 @@ impl TempBackupFolder {
         Ok(Some(SnapshotFile { name: name.to_owned(), bytes, sha256 }))
     }
 
+    /// Copies a file under another name.
+    fn add_as(&self, source: &Path, name: &str) -> Result<SnapshotFile, CliError> {
+        let target = self.path.join(name);
+        let folder = disk::folder_of(&target);
+        disk::create_private_folders(folder).with_path("create", folder)?;
+        let (bytes, sha256) = self.copy_and_hash(source, name)?;
+        disk::sync(folder).with_path("write", folder)?;
+        Ok(SnapshotFile { name: name.to_owned(), bytes, sha256 })
+    }
+
     fn write_manifest(&self, manifest: &Value) -> Result<(), CliError> {
         let path = self.path.join(MANIFEST);
         disk::write_new(&path, format!("{manifest}\n").as_bytes()).with_path("write", &path)?;
         Ok(disk::sync(&self.path).with_path("write", &self.path)?)
     }
 
-    fn copy_and_hash(&self, from: &Path, name: &str) -> Result<(u64, String), PathError> {
-        let source_path = from.join(name);
+    fn copy_and_hash(&self, source_path: &Path, name: &str) -> Result<(u64, String), PathError> {
         let target_path = self.path.join(name);
-        let mut source = File::open(&source_path).with_path("read", &source_path)?;
+        let mut source = File::open(source_path).with_path("read", source_path)?;
         let mut target = disk::create_new(&target_path).with_path("create", &target_path)?;
 
         io::copy(&mut source, &mut target)

@@ -73,8 +73,9 @@ fn save_to(
 ) -> Result<Vec<String>, String> {
     let mut save = || {
         let entries = save::plan_files(message)?;
-        let folder =
-            save::SaveFolder::open(&messaging_runtime::variables::path(folder.to_owned()))?;
+        let folder = save::SaveFolder::open_for_person(&messaging_runtime::variables::path(
+            folder.to_owned(),
+        ))?;
         folder
             .save(&entries, place, &mut |progress| {
                 tell(crate::files::progress_text("Saving", progress))

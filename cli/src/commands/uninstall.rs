@@ -27,8 +27,9 @@ use crate::context::CliContext;
 use crate::control::service::DaemonUserService;
 use crate::error::CliError;
 use crate::harness_setup::errors::describe;
-use crate::harness_setup::{change_lines, user_settings_dirs};
+use crate::harness_setup::{change_lines, home_of_setup, user_settings_dirs};
 use crate::home::inventory::HomeFileInventory;
+use crate::home::keyring;
 use crate::mailbox::CliMailbox;
 use crate::prompt::plan;
 use crate::render::path::display_path;
@@ -50,7 +51,7 @@ use crate::{control, offers, shares};
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 pub(crate) struct UninstallArgs {
-    /// Also delete messaging's own files, with your private keys and all messages; this cannot be undone
+    /// Also delete messaging's own files and keyring item, with your private keys and all messages; this cannot be undone
     #[arg(long)]
     purge: bool,
 }
@@ -141,6 +142,12 @@ impl UninstallArgs {
                 "Delete messaging's files in {}, with your PRIVATE KEYS and all messages",
                 display_path(&home)
             ));
+            if keyring::is_pointer(&home.join(keyring::IDENTITY)) {
+                steps.push(
+                    "Delete your keys from the keyring. A backup from before version 0.8.0 does not have them."
+                        .to_owned(),
+                );
+            }
         }
         if should_purge
             && ConfigFile::read(&home).is_ok_and(|file| matches!(file.get(&["relay"]), Ok(Some(_))))
@@ -237,7 +244,11 @@ impl UninstallArgs {
         let mut leftover_paths = Vec::new();
         if should_purge {
             let user_home = user_settings_dirs(context)?.user;
-            text += &keychain_note(&home).unwrap_or_default();
+            if let Err(fault) = keyring::delete_items(context).await {
+                text +=
+                    &format!("Your keys are still in the keyring, because {}.\n", fault.message);
+                text += &keychain_note(&home).unwrap_or_default();
+            }
             leftover_paths = purge(&home, &user_home).map_err(|error| {
                 CliError::from(PathError::new("empty", &home, error))
                     .with_remedy("delete messaging's files there yourself.")
@@ -289,11 +300,7 @@ fn plan_harness_removals(
         else {
             continue;
         };
-        let home_argument =
-            installed_setup.server.iter().skip_while(|word| *word != "--home").nth(1);
-        if home_argument.map_or_else(|| settings_dirs.user.join(".messaging"), PathBuf::from)
-            == home
-        {
+        if home_of_setup(&installed_setup, &settings_dirs) == home {
             plans.push((
                 harness,
                 HarnessSetupPlan::new(harness, &SetupScope::User, &settings_dirs, home, None)

@@ -9,6 +9,7 @@ use messaging_runtime::hosting::HostedRelayConfig;
 
 use crate::context::CliContext;
 use crate::control::service::{DaemonUserService, ServiceManager};
+use crate::home::keyring;
 use crate::prompt;
 
 /// Says what a logout would end, if lingering would prevent that.
@@ -38,8 +39,12 @@ pub(crate) async fn offer_lingering(context: &CliContext) {
         return;
     }
 
-    let question = "Run it now. Your services then start at boot, and outlive your sessions.";
-    if prompt::confirm(question).await.unwrap_or(false)
+    let mut question =
+        "Run it now. Your services then start at boot, and outlive your sessions.".to_owned();
+    if context.home().is_ok_and(|home| keyring::is_pointer(&home.join(keyring::IDENTITY))) {
+        question += " After a reboot the daemon waits until you unlock your keyring, unless you run `messaging identity migrate --to file`.";
+    }
+    if prompt::confirm(&question).await.unwrap_or(false)
         && !Command::new("loginctl")
             .arg("enable-linger")
             .status()

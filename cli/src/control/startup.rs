@@ -126,6 +126,26 @@ impl DaemonStartupPlan {
             .map(drop)
     }
 
+    /// Starts the stopped daemon as the next login will: by its service, if it has one.
+    pub(crate) async fn start_as_at_login(&self, context: &CliContext) -> Result<(), CliError> {
+        let Ok(service) = &self.service else { return self.start(context).await };
+        if service.start().is_ok() {
+            wait_for_daemon(context).await?;
+        }
+        if control::is_running(context).await? {
+            return Ok(());
+        }
+        Err(CliError::local_failure(
+            "the service did not start the daemon",
+            "see `messaging daemon logs`.",
+        ))
+    }
+
+    /// Whether the service starts the daemon at boot, when no keyring is unlocked yet.
+    pub(crate) fn starts_before_login(&self, context: &CliContext) -> bool {
+        self.service.as_ref().is_ok_and(|service| !service.ends_at_logout(&context.environment))
+    }
+
     pub(crate) fn service_file(&self) -> Option<&Path> {
         self.service.as_ref().ok().map(|service| service.file.as_path())
     }

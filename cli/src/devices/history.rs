@@ -11,6 +11,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::params::history::SetLink;
 use messaging_ipc::results::history::{HistoryLink, HistoryLinkState};
 
+use super::confirming;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::prompt;
@@ -58,7 +59,10 @@ pub(crate) async fn offer_links(
     is_wanted: impl Fn(&MachineId) -> bool,
 ) {
     for HistoryLink { device, label, state, .. } in other_devices(link).await.unwrap_or_default() {
-        if state != HistoryLinkState::Undecided || !is_wanted(&device) {
+        if state != HistoryLinkState::Undecided
+            || !is_wanted(&device)
+            || confirming::is_waiting(link, &device).await
+        {
             continue;
         }
 

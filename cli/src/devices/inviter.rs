@@ -13,6 +13,7 @@ use messaging_ipc::shapes::DeviceView;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::confirming;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::input::PastedInput;
@@ -70,7 +71,9 @@ impl InvitingDevice {
         let devices = link.call::<call::DeviceList>(&Nothing {}).await?.devices;
         let Some(device) = self.find_among(&devices) else { return Ok(()) };
         let approvers = link.call::<call::ApproverList>(&Nothing {}).await?.approvers;
-        if approvers.iter().any(|approver| approver.device == device.device) {
+        if approvers.iter().any(|approver| approver.device == device.device)
+            || confirming::is_waiting(link, &device.device).await
+        {
             return Ok(());
         }
 

@@ -63,7 +63,7 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
             listed_devices.join(", ")
         ),
         format!(
-            "run `messaging identity rotate-enc` there, with version {version} or later, and back up its identity.json again."
+            "run `messaging identity rotate-enc` there, with version {version} or later, and make a new backup with --with-keys."
         ),
     ))
 }

@@ -311,6 +311,16 @@ pub(super) fn check_store(home: &Path, in_use: bool) -> DoctorCheck {
     }
 }
 
+/// Reports the room that messages and their files take, since nothing is deleted by default.
+pub(super) fn stored_size(home: &Path) -> Option<DoctorCheck> {
+    let database = symlink_metadata(home.join("messaging.db")).ok()?.len()
+        + symlink_metadata(home.join("messaging.db-wal")).map_or(0, |log| log.len());
+    let files = std::fs::read_dir(home.join("chat-files")).into_iter().flatten().flatten();
+    let file_bytes = files.filter_map(|file| file.metadata().ok()).map(|found| found.len()).sum();
+    let [database, files] = [database, file_bytes].map(messaging_core::file::size_text);
+    Some(DoctorCheck::ok("size", format!("messages take {database}, and their files {files}")))
+}
+
 /// Checks the size of the write-ahead log, which grows while a reader keeps the database open.
 pub(super) fn store_log(home: &Path) -> DoctorCheck {
     let id = "store log";

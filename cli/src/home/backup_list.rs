@@ -33,6 +33,8 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
         _ if is_temporary => BackupRule::Never,
         // The daemon's own snapshot has these.
         ["messaging.db" | "config.json" | "manifest.json"] => BackupRule::Never,
+        // Each backup has its own.
+        [".gitignore"] => BackupRule::Never,
         ["archive", _, "messaging.db" | "config.json"] => BackupRule::Always,
         ["archive", _, rest @ ..] => rule(rest)?,
         ["drafts.json" | crate::authors::FILE]

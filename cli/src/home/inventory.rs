@@ -14,6 +14,7 @@ use messaging_core::ids::{SessionName, Ulid};
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_harness::folder;
 use messaging_ipc::scalars::SessionKey;
+use messaging_runtime::files::GIT_IGNORE;
 use messaging_runtime::hosting::RendezvousToken;
 use messaging_worker::{SCRATCH_PREFIX, is_worktree_record};
 use serde::de::IgnoredAny;
@@ -144,6 +145,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         [".lock"] => cfg!(windows) && read_file_start(path).is_empty(),
         // A restore brings it.
         ["manifest.json"] => has_members(path, &["storeSchema", "files"]),
+        [".gitignore"] => read_file_start(path) == GIT_IGNORE.1,
         ["folders.json"] => has_members(path, &["folders"]),
         [crate::last_chat::FILE] => has_members(path, &["room", "shownAt"]),
         ["network.json"] => has_members(path, &["variables"]),

@@ -2,7 +2,6 @@
 //! Spec: §11, §8.2 "item.read"
 
 use messaging_actions::names::DisplayNames;
-use messaging_actions::wording::describe_mail_file_expiry;
 use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage};
 use messaging_core::prefilter::{self, Flag};
 use messaging_ipc::shapes::{A2aObject, DelegationSummary, InboxItem, Kinship, TaskOrMessage};
@@ -21,10 +20,7 @@ pub(crate) fn render_received(
     item: &InboxItem,
     message: &A2aObject,
 ) -> String {
-    let mut facts = headers(context, names, item);
-    facts
-        .add_optional("File", describe_mail_file_expiry(message, item.sent_at, context.screen.now));
-    let header_text = facts.render(&context.screen);
+    let header_text = headers(context, names, item).render(&context.screen);
     let Some(fences) = &context.screen.fences else {
         return header_text + &render_body(&context.screen, message);
     };

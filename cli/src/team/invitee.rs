@@ -58,17 +58,26 @@ impl InviteeArgs {
             return Ok(CliOutput::declined());
         }
 
-        // This only affects the notes shown to the admin, so ignore a failure.
-        let team = team::list(link).await.ok();
-        let is_known =
-            team.iter().flat_map(|team| &team.members).any(|member| member.person == self.name);
+        let team = team::list(link).await?;
+        let name = &self.name;
+        let reuse = format!(
+            "{name} is already in the team. This invites another computer of the same person, which gets their messages. \
+             For a different person, use another name."
+        );
+        if team.members.iter().any(|member| member.person == *name)
+            && !context.confirm(&reuse).await.map_err(|fault| CliError { message: format!("{name} is already in the team").into(), ..fault }
+                .with_remedy("for another computer of the same person, add --yes. For a different person, use another name."))?
+        {
+            return Ok(CliOutput::declined());
+        }
+
         let earlier_invites: Vec<_> = team
+            .invites
             .iter()
-            .flat_map(|team| &team.invites)
             .filter(|invite| invite.person == self.name)
             .map(|invite| invite.invite_id)
             .collect();
-        let is_third_person = team.as_ref().is_some_and(|team| is_third_person(team, &self.name));
+        let is_third_person = is_third_person(&team, &self.name);
 
         let params = Params { person: self.name, ttl_ms: self.expires };
         let invite_result = link.call::<call::TeamInvite>(&params).await?;
@@ -76,7 +85,7 @@ impl InviteeArgs {
         let instruction = instruction(token::version_for(&ticket));
         let has_route =
             Pinned::<InviteTicket>::decode(&ticket).is_ok_and(|ticket| ticket.route.is_some());
-        let address = if has_route { None } else { team.and_then(|team| team.relay) };
+        let address = if has_route { None } else { team.relay };
 
         let mut note = format!(
             "Send this ticket to {} privately: anyone who has it can join as {}.\nIt works once, expires {}, and \
@@ -90,13 +99,6 @@ impl InviteeArgs {
             note += &format!(
                 "\n{warning}. For somebody elsewhere, first run {} on the host.",
                 reach::ADD_ROUTE
-            );
-        }
-        if is_known {
-            note += &format!(
-                "\n{} is already in the team: this ticket adds another device for the same person, which \
-                 receives the same chat messages. Use another name for a different person.",
-                invite_result.person
             );
         }
         for id in earlier_invites {

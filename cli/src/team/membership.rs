@@ -18,6 +18,7 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 use crate::config_file::ConfigFile;
 use crate::context::{CliContext, DaemonLink};
 use crate::control::startup::DaemonStartupPlan;
+use crate::devices::confirming::ConfirmDevicesArgs;
 use crate::devices::inviter::{self, InvitingDevice};
 use crate::error::CliError;
 use crate::home::switch;
@@ -48,11 +49,15 @@ pub(crate) struct ParsedInviteTicket {
     relay_key: Option<Hash>,
     route: Option<RelayRoute>,
     pub(crate) inviter: InvitingDevice,
+    pub(crate) own_devices: ConfirmDevicesArgs,
 }
 
 impl ParsedInviteTicket {
     /// Reads the value of `--join`.
-    pub(crate) async fn read(value: &str) -> Result<Self, CliError> {
+    pub(crate) async fn read(
+        value: &str,
+        own_devices: ConfirmDevicesArgs,
+    ) -> Result<Self, CliError> {
         let pasted_ticket = match value {
             "-" => PastedInput::read::<InviteTicket>("Ticket: ", true).await,
             _ => PastedInput::of(value),
@@ -77,6 +82,7 @@ impl ParsedInviteTicket {
             relay_key,
             route,
             inviter: InvitingDevice::of_ticket(&pasted_ticket),
+            own_devices,
         })
     }
 

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
-use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
@@ -151,18 +150,9 @@ impl DisplayedBody {
         body
     }
 
-    /// Shows agents' mail, with the expiry of each stored file.
-    fn of_mail(message: &A2aObject, sent_at: Ms) -> Self {
+    fn of_mail(message: &A2aObject) -> Self {
         let mut body = Self::of(message);
         body.text = question::with_short_commit(&body.text);
-        let expiry =
-            wording::describe_mail_file_expiry(message, sent_at, messaging_runtime::clock::wall());
-        let parts = message.parts().filter(|(_, part)| !part.contains_key("text"));
-        for (attachment, (_, part)) in body.attachments.iter_mut().zip(parts) {
-            if let (Some(expiry), Some(_)) = (&expiry, StoredFile::of_part(part)) {
-                *attachment += &format!(", {expiry}");
-            }
-        }
         body
     }
 
@@ -350,10 +340,10 @@ async fn load_bodies(
     entry: &ConvEntry,
 ) -> Result<Vec<DisplayedBody>, ClientError> {
     Ok(match *entry {
-        ConvEntry::Mail { id, at, .. } => {
+        ConvEntry::Mail { id, .. } => {
             let mail = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
             let question = load_question(client, &mail).await;
-            let body = mail.message.as_ref().map(|message| DisplayedBody::of_mail(message, at));
+            let body = mail.message.as_ref().map(DisplayedBody::of_mail);
             question.into_iter().chain(body).collect()
         }
         ConvEntry::Task { id, .. } => {

@@ -6,6 +6,7 @@ mod kind;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
 use messaging_ipc::latest::{AgentView, Approval, Notice};
+use messaging_ipc::results::activity::UnconfirmedDevice;
 use messaging_ipc::results::people::AgentState;
 use messaging_ipc::shapes::{Activity, ActivityState, LastWords, StuckMail, WorkState};
 use messaging_runtime::program::quoted;
@@ -27,6 +28,8 @@ const TEXT_CHARS: usize = 100;
 pub enum AttentionItem<'a> {
     /// A fault of this device.
     Alarm(&'a str),
+    /// A device that may not be the person's whose name it has.
+    Device(&'a UnconfirmedDevice),
     /// An agent's permission prompt, question or plan.
     Permission(&'a Approval),
     /// A request, a question or a result.
@@ -128,6 +131,7 @@ impl DeviceOverview {
     #[must_use]
     pub fn attention_items(&self) -> Vec<AttentionItem<'_>> {
         let mut items: Vec<_> = self.alarms.iter().map(|text| AttentionItem::Alarm(text)).collect();
+        items.extend(self.attention.unconfirmed.iter().map(AttentionItem::Device));
         items.extend(self.approvals.approvals.iter().map(AttentionItem::Permission));
         let (urgent, others): (Vec<_>, Vec<_>) =
             self.exchange_needs().into_iter().map(Box::new).partition(|need| need.is_urgent);
@@ -174,6 +178,21 @@ impl AttentionItem<'_> {
 
         match *self {
             Self::Alarm(text) => line(AttentionKind::Alarm, &text, "", text, "doctor"),
+            Self::Device(new) => {
+                let who = format!("{}@{}", new.person, new.label);
+                let text = if new.has_own_name {
+                    "Is this device yours?"
+                } else {
+                    "Is this device theirs?"
+                };
+                line(
+                    AttentionKind::Device,
+                    &new.device,
+                    &who,
+                    text,
+                    &format!("device confirm {who}"),
+                )
+            }
             Self::Permission(approval) => {
                 let id = approval.id;
                 let terminal_suffix = if approval.can_deny { "" } else { " (in its terminal)" };

@@ -3,7 +3,6 @@
 use messaging_core::code::Code;
 use messaging_core::file::{StoredFile, size_text};
 use messaging_core::ids::SessionName;
-use messaging_core::limits::TTL_MS;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
@@ -205,13 +204,6 @@ pub fn describe_file_expiry(at: Ms, is_expired: bool) -> String {
         return "expired".to_owned();
     }
     format!("expires by {}", crate::time::LocalTimeFormatter::local().format_iso_date(at))
-}
-
-/// Describes the expiry of the stored files in agents' mail, if it has any.
-pub fn describe_mail_file_expiry(message: &A2aObject, sent_at: Ms, now: Ms) -> Option<String> {
-    let at = sent_at.plus(TTL_MS);
-    let has_stored_file = message.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
-    has_stored_file.then(|| describe_file_expiry(at, at <= now))
 }
 
 /// Returns an artifact's name or its id, as one safe line.

@@ -143,13 +143,7 @@ pub fn save_attachments(
     if entries.is_empty() {
         return Ok(());
     }
-    let gitignore_content = FileToSaveContent::Inline(b"*\n".into());
-    entries.push(FileToSave {
-        name: ".gitignore".to_owned(),
-        is_file: true,
-        body: gitignore_content,
-    });
-    let folder = SaveFolder::open(root)?.open_subfolder(SAVED)?.open_subfolder(id.as_str())?;
+    let folder = SaveFolder::for_agent(root, id)?;
     entries.retain(|entry| !folder.handle.has(&entry.name));
     folder.save(&entries, place, &mut |_| {})
 }
@@ -175,6 +169,32 @@ impl SaveFolder {
     /// Opens a folder that the caller chose, and creates it if it is missing.
     pub fn open(path: &Path) -> Result<Self, Error> {
         Self::new(disk::FolderHandle::open(path), path.to_owned())
+    }
+
+    /// Like [`Self::open`], but git ignores a folder that this creates.
+    pub fn open_for_person(path: &Path) -> Result<Self, Error> {
+        let is_new = disk::is_gone(path);
+        let folder = Self::open(path)?;
+        if is_new {
+            folder.hide_from_git()?;
+        }
+        Ok(folder)
+    }
+
+    /// Opens the folder for the files of a message to an agent that works in `root`. Git ignores it.
+    pub fn for_agent(root: &Path, id: &Ulid) -> Result<Self, Error> {
+        let saved = Self::open(root)?.open_subfolder(SAVED)?;
+        saved.hide_from_git()?;
+        saved.open_subfolder(id.as_str())
+    }
+
+    fn hide_from_git(&self) -> Result<(), Error> {
+        let (name, content) = disk::GIT_IGNORE;
+        if self.handle.has(name) {
+            return Ok(());
+        }
+        let written = self.handle.file(name).and_then(|mut file| file.write_all(content));
+        written.map_err(|error| self.write_error(error))
     }
 
     /// Opens or creates a folder in this one. A symbolic link is refused.

@@ -246,6 +246,7 @@ pub(crate) async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpRes
             key: row.key.clone(),
             unread_only: true,
             limit: Count::clamped(200),
+            id_suffix: None,
             before,
         };
         let page = broker.call::<ipc::InboxList>(&list_params).await?;

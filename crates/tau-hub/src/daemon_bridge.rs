@@ -295,6 +295,7 @@ impl TauDaemonBridge<'_> {
             key: key.clone(),
             unread_only: true,
             limit: Count::clamped(50),
+            id_suffix: None,
             before: None,
         };
         let mut unprocessed_items = Vec::new();

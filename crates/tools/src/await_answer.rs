@@ -219,6 +219,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             key: session.key.clone(),
             unread_only,
             limit: Count::clamped(ITEMS_SEARCHED),
+            id_suffix: None,
             before: None,
         };
         Ok(self.call_daemon::<InboxList>(&params).await?.items)

@@ -348,6 +348,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             key: session.key.clone(),
             unanswered: false,
             limit: Count::clamped(SENT_ITEMS_SEARCHED),
+            id_suffix: None,
             before: Some(before),
         };
         // On failure, show the thread without previews.

@@ -182,6 +182,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             key: session.key.clone(),
             unread_only: true,
             limit: Count::clamped(1),
+            id_suffix: None,
             before: None,
         };
         // On failure, return the result without news.

@@ -4,7 +4,6 @@
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
-use messaging_core::limits::TTL_MS;
 use messaging_core::peer_text::{FenceKind, neutral};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
@@ -194,12 +193,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let message = entry.message.unwrap_or_default();
         let from = from_of(&item.from).to_owned();
 
-        let has_stored_file = message.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
-        let mut header = MessageHeader {
-            r#type: item.kind,
-            files_expire_at: has_stored_file.then(|| item.sent_at.plus(TTL_MS)),
-            item: self.render_item(session, item),
-        };
+        let mut header = MessageHeader { r#type: item.kind, item: self.render_item(session, item) };
         if item.task_ended.is_none() {
             if message.typed_in().is_some() {
                 // This replaces the note on steering, which says that an agent wrote the message.

@@ -184,6 +184,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             key: key.clone(),
             unread_only: false,
             limit: Count::clamped(limit),
+            id_suffix: None,
             before,
         };
         let page = self.call_daemon::<InboxList>(&params).await?;

@@ -140,8 +140,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         match recipient {
             ResolvedToolAddress::Person(person) if asks || access.is_err() => {
                 if self.names_own_agent(session, &to).await {
-                    let message = "one of your person's agents has that name too: write me/NAME for it, or NAME/cli for the colleague";
-                    return Err(ToolError::new(Code::AmbiguousAddress, message));
+                    let message = "both a colleague and one of your person's agents have that name";
+                    let step = Some("write me/NAME for the agent, or NAME/cli for the colleague.");
+                    return Err(ToolError {
+                        step,
+                        ..ToolError::new(Code::AmbiguousAddress, message)
+                    });
                 }
                 let mailbox = SessionName::parse(MAILBOX)
                     .map_err(|error| ToolError::new(error.code, "invalid mailbox"))?;

@@ -244,6 +244,11 @@ impl TuiListBuilder<'_> {
                 AttentionItem::Stopped(agent, _) | AttentionItem::Blocked(agent) => {
                     (TuiRowSubject::Agent(agent.agent.clone()), WARN)
                 }
+                AttentionItem::Device(_) => {
+                    let text =
+                        format!("{} To say so, run `{}`.", summary.summary_line(), summary.command);
+                    (TuiRowSubject::Alarm(text), WARN)
+                }
                 AttentionItem::Stuck(_) => (TuiRowSubject::Alarm(summary.summary_line()), WARN),
                 AttentionItem::Review(waiting)
                     if failure_description(&waiting.record.worker).is_some() =>

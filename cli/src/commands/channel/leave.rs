@@ -14,7 +14,7 @@ use crate::{complete, conversations};
 
 /// Leave a channel
 ///
-/// The channel's messages are deleted from your devices. A member can add you again after eight days.
+/// The channel's messages are deleted from your devices. That also clears a channel from which you were removed.
 ///
 /// Examples:
 ///   messaging channel leave ops

@@ -35,8 +35,8 @@ pub(crate) struct ChannelInviteArgs {
 
 /// Remove people from a channel
 ///
-/// Only the channel's creator and the team's admins can do this. The channel and its messages are deleted from the
-/// removed people's devices. They can be added again after eight days.
+/// Only the channel's creator and the team's admins can do this. The removed people keep the earlier messages, but get no
+/// new ones and cannot post.
 ///
 /// Examples:
 ///   messaging channel remove ops dave
@@ -100,7 +100,7 @@ impl ChannelRemoveArgs {
         // exist.
         conversations::find(&link, &members.name).await?;
         let confirm_prompt = format!(
-            "Remove {} from #{}. The channel and its messages will be deleted from their devices.",
+            "Remove {} from #{}. They keep the earlier messages, but get no new ones.",
             names.list(members.persons.iter()),
             members.name
         );

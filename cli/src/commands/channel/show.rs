@@ -48,7 +48,12 @@ fn describe_channel(
     facts.add_optional("Original name", view.name.as_ref().map(|name| format!("#{name}")));
     facts.add_optional("Id", view.id);
     facts.add_optional("Creator", view.creator.as_ref().map(|person| names.full_name(person)));
-    facts.add("Members", names.list(view.persons.iter().flatten()));
+    match &view.persons {
+        Some(persons) if persons.is_empty() => {
+            facts.add("Members", "unknown: you were removed, and can only read its messages")
+        }
+        persons => facts.add("Members", names.list(persons.iter().flatten())),
+    };
     facts.add("Unread", view.unread);
     facts.add_optional("Last message", view.last_at.map(|at| format_past_time(screen, at)));
     facts

@@ -48,7 +48,13 @@ impl ExportFolder {
                 return Err(CliError::path_argument(PathError::new("create", path, error)));
             }
         };
-        Ok(Self { path: path.to_owned(), is_new, files: Vec::new() })
+        let mut folder = Self { path: path.to_owned(), is_new, files: Vec::new() };
+        // A folder with other files is the person's own.
+        if std::fs::read_dir(path).with_path("read", path)?.next().is_none() {
+            folder.files.push(path.join(files::GIT_IGNORE.0));
+            files::hide_from_git(path).with_path("write", path)?;
+        }
+        Ok(folder)
     }
 
     /// Creates a new file in the folder.

@@ -7,7 +7,7 @@ use messaging_ipc::agent_list::AgentList;
 use messaging_ipc::current::call;
 use messaging_ipc::held::SetSendGrant;
 use messaging_ipc::params::consent::SetGrant;
-use messaging_ipc::shapes::Ask;
+use messaging_ipc::shapes::{Ask, ChatLevel};
 use serde_json::json;
 
 use super::agents::{self, AgentListArgs};
@@ -63,9 +63,10 @@ pub(super) async fn confirm_and_set(
                 .await?
                 .sentence,
         );
+        let is_trusted = grant.trusted_until.is_some() || grant.trust == Some(true);
         if grant.ask == Some(Ask::Open) && grant.trusted_until.is_none() && grant.trust.is_none() {
             sentences.push(REPLY_WAITS.to_owned());
-        } else if grant.trusted_until.is_some() || grant.trust == Some(true) {
+        } else if is_trusted && grant.chat != Some(ChatLevel::Blocked) {
             sentences
                 .push("What your agents write to them leaves without your seeing it.".to_owned());
         }
@@ -143,7 +144,7 @@ mod tests {
     use crate::grants::copy_current_levels;
     use messaging_core::time::Ms;
     use messaging_ipc::params::consent::Subject;
-    use messaging_ipc::shapes::{ChatLevel, GrantSubject, GrantView};
+    use messaging_ipc::shapes::{GrantSubject, GrantView};
 
     fn grant(trusted_until: u64) -> GrantView {
         serde_json::from_value(json!({

@@ -12,12 +12,14 @@ use crate::error::CliError;
 use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 const OPEN_AGAIN: &str = "These levels no longer apply, so those requests wait for you. `messaging grant set PERSON \
-    --ask open` gives them to your agents again, which have all their tools for them. `--ask request` clears the entry.";
+    --ask open` gives them to your agents again, which have all their tools for them. `messaging grant trust \
+    PERSON` gives trust again, and `--send open` lets your agents write unseen. `--ask request` clears the entry.";
 
 /// List the permissions that have lapsed
 ///
-/// A permission lapses when the device on which you granted it is removed, or when the other person's last device
-/// leaves the team. Blocks never lapse. A new grant for the same person or channel clears the entry.
+/// A permission lapses when the device on which you granted it is removed, when the other person's last device
+/// leaves the team, or when you restore a backup. Blocks never lapse. A new grant for the same person or channel
+/// clears the entry.
 ///
 /// `--ask open` without trust also lapsed with the upgrade to 0.8.0, because an agent now has all its tools for such a request.
 ///

@@ -11,16 +11,17 @@ use messaging_runtime::files::PathError;
 use messaging_runtime::secret_service;
 use serde_json::Value;
 
+use crate::config_file::ConfigFile;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::home::keyring_advice::PLAIN_TEXT;
+use crate::home::keyring::PLAIN_TEXT;
 use crate::render::CliOutput;
 use crate::{control, prompt};
 
 /// Move this device's private keys between identity.json and the keychain of macOS or a Linux desktop
 ///
 /// Stop the daemon first. The new copy is read back and compared before the old one is erased. After a move to the keychain,
-/// identity.json only names the keychain item, so back up the keychain too.
+/// identity.json only names the keychain item. After a move to the file, `messaging init` leaves the keys there.
 ///
 /// Examples:
 ///   messaging identity migrate --to keychain
@@ -81,6 +82,9 @@ impl IdentityMigrateArgs {
         let report = json::parse(&output, IDENTITY_BYTES).map_err(|_| {
             CliError::local_failure("the migration reported nothing", "run the command again.")
         })?;
+        if self.to == KeyStoreArg::File {
+            ConfigFile::set_word(&context.home()?, "identity.store", "file")?;
+        }
         let text = describe_migration(&report);
         Ok(CliOutput {
             note: is_in_keyring.then(|| KEYRING_LIMITS.to_owned()),

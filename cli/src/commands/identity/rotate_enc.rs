@@ -75,7 +75,7 @@ impl IdentityRotateEncArgs {
         facts.add("Encryption key", rotate_result.enc);
         facts.add("Old key erased", format_future_time(&context.screen, rotate_result.until));
         let report = CliOutput::of(&rotate_result, facts.render(&context.screen));
-        Ok(report.with_note("Next: if you keep a backup of identity.json, renew it."))
+        Ok(report.with_note("Next: if you keep a backup with keys, make a new one."))
     }
 }
 

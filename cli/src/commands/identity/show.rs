@@ -14,7 +14,7 @@ use crate::render::{CliOutput, KeyValueList};
 
 /// Show this device's public keys
 ///
-/// The private keys never leave the daemon.
+/// It never prints the private keys.
 ///
 /// Examples:
 ///   messaging identity show

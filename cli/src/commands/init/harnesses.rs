@@ -5,6 +5,7 @@ use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{HarnessSetupPlan, InstalledHarnessSetup, SetupError};
 use messaging_harness::table::Harness;
 use messaging_harness::why_tool;
+use messaging_runtime::program::quoted;
 use serde_json::{Value, json};
 
 use crate::commands::setup::SetupArgs;
@@ -13,10 +14,11 @@ use crate::error::CliError;
 use crate::harness_setup::errors::describe;
 use crate::harness_setup::{
     change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
-    untested_version_warning, user_settings_dirs,
+    other_home_of, untested_version_warning, user_settings_dirs,
 };
 use crate::prompt::plan::explanation;
 use crate::render::KeyValueList;
+use crate::render::path::display_path;
 use crate::screen::TextStyle;
 
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
@@ -35,6 +37,8 @@ enum HarnessSetupStatus {
     Planned(HarnessSetupPlan, Vec<String>),
     /// The harness's files were changed.
     Changed,
+    /// The harness is set up for another home, and stays there. This says how to move it.
+    Elsewhere(String),
     /// The harness was not set up, for this reason.
     Failed(String),
 }
@@ -68,7 +72,7 @@ impl InitHarnessPlan {
     }
 
     /// Describes the planned steps.
-    pub(super) fn steps(&self) -> Vec<String> {
+    pub(super) fn steps(&self, are_keys_in_keyring: bool) -> Vec<String> {
         let mut steps = Vec::new();
         let mut permission_lines = Vec::new();
         for (harness, state) in &self.statuses {
@@ -101,6 +105,9 @@ impl InitHarnessPlan {
         steps.extend(explanations.iter().map(|line| explanation(line)));
         steps.extend(warnings);
 
+        if are_keys_in_keyring {
+            return steps;
+        }
         let reads_unasked =
             |harness| matches!(harness, &Harness::Codex | &Harness::Opencode | &Harness::Pi);
         steps.push(if installed.iter().any(reads_unasked) {
@@ -128,7 +135,7 @@ impl InitHarnessPlan {
     pub(super) fn mark_broken(&mut self, id: &str, why: String) -> bool {
         let harness_entry = self.statuses.iter_mut().find(|(harness, _)| harness.name() == id);
         let Some((_, state)) = harness_entry else { return false };
-        if !matches!(state, HarnessSetupStatus::Failed(_)) {
+        if !matches!(state, HarnessSetupStatus::Failed(_) | HarnessSetupStatus::Elsewhere(_)) {
             *state = HarnessSetupStatus::Failed(why);
         }
         true
@@ -151,7 +158,10 @@ impl InitHarnessPlan {
             };
             let untested = self.untested.iter().find(|(other, _)| other == harness);
             if let Some((_, why)) = untested
-                && !matches!(state, HarnessSetupStatus::Failed(_))
+                && !matches!(
+                    state,
+                    HarnessSetupStatus::Failed(_) | HarnessSetupStatus::Elsewhere(_)
+                )
             {
                 facts.add_styled(
                     harness.title(),
@@ -163,6 +173,7 @@ impl InitHarnessPlan {
 
             let (text, style) = match state {
                 HarnessSetupStatus::Failed(why) => (format!("NOT set up: {why}"), TextStyle::Bad),
+                HarnessSetupStatus::Elsewhere(advice) => (advice.clone(), TextStyle::Warn),
                 HarnessSetupStatus::Changed if harness.row().hooks.needs_trust => (
                     format!("set up; {restart}, and trust the hooks when it asks"),
                     TextStyle::Good,
@@ -181,11 +192,9 @@ impl InitHarnessPlan {
 
     /// Returns the first suggestion for the "Next" section.
     pub(super) fn first_suggestion(&self) -> String {
-        match self
-            .statuses
-            .iter()
-            .find(|(_, state)| !matches!(state, HarnessSetupStatus::Failed(_)))
-        {
+        match self.statuses.iter().find(|(_, state)| {
+            !matches!(state, HarnessSetupStatus::Failed(_) | HarnessSetupStatus::Elsewhere(_))
+        }) {
             Some((harness, _)) => format!(
                 "  Start `{}` in a project. An agent in the folder api has the address me/api.",
                 harness.row().command
@@ -237,6 +246,14 @@ fn plan_harness_setup(
         Ok(installed) => installed.unwrap_or_default(),
         Err(error) => return Ok(error.into()),
     };
+    if let Some(other) = other_home_of(context, &installed_setup, places)? {
+        return Ok(HarnessSetupStatus::Elsewhere(format!(
+            "stays with {}; to move it here, run `messaging --home {} setup {} --add --move`",
+            display_path(&other),
+            quoted(&context.home()?.to_string_lossy()),
+            harness.name()
+        )));
+    }
     let desired_setup = SetupArgs::recommended_setup(context, harness, &installed_setup)?;
     Ok(
         match HarnessSetupPlan::new(

@@ -16,6 +16,7 @@ use messaging_ipc::share;
 use super::answer::{ApprovalKind, RequestAnswerOptions, RequestSelectionArgs};
 use super::{revoke, sender};
 use crate::context::{CliContext, DaemonLink};
+use crate::devices::confirming;
 use crate::error::CliError;
 use crate::item::PendingRequestRef;
 use crate::render::CliOutput;
@@ -98,6 +99,19 @@ impl AllowArgs {
         }
 
         let link = context.connect().await?;
+        // A new device comes first, because what it asks may be the person's own request. A no leads on to the requests.
+        if self.id.is_none() && !context.globals.yes && crate::prompt::can_ask() {
+            let devices = confirming::waiting(&link).await?;
+            if !devices.is_empty() {
+                let output = confirming::ask_about_each(context, &link, &devices).await?;
+                let requests =
+                    link.call::<call::RequestList>(&ListRequests::WAITING).await?.requests;
+                if requests.is_empty() {
+                    return Ok(output);
+                }
+            }
+        }
+
         let typed_request_ref =
             self.id.as_deref().and_then(|text| text.trim().parse::<PendingRequestRef>().ok());
         let id = given_or_only_request(

@@ -27,6 +27,7 @@ impl SetupArgs {
             harness,
             project: None,
             add: false,
+            moves: false,
             remove: false,
             print: false,
             no_hooks: chosen.no_hooks,

@@ -47,10 +47,6 @@ impl CommandTarget {
         caller: &WorkerApiClient<'_>,
         name: &str,
     ) -> Result<Self, CliError> {
-        if !caller.link.is_in_directory().await {
-            return Self::find(context, caller, name).await;
-        }
-
         let recipient = CliRecipient::parse_agent(context, name).await;
         if recipient.as_ref().is_ok_and(CliRecipient::is_person)
             && let Ok(id) = name.parse::<MailboxItemRef>()

@@ -9,7 +9,7 @@ use crate::team::invitee::InviteeArgs;
 /// Create an invite ticket that lets one device of a person join the team
 ///
 /// The ticket is printed once and not stored. Anyone who has it can join as that person, once, until it expires, so
-/// share it privately.
+/// share it privately. If the name is in the team already, it asks first; a script passes --yes.
 ///
 /// Examples:
 ///   messaging team invite bob

@@ -8,6 +8,7 @@ use messaging_ipc::current::call;
 use messaging_ipc::params::team::Join as Params;
 
 use crate::context::CliContext;
+use crate::devices::confirming::ConfirmDevicesArgs;
 use crate::devices::history;
 use crate::devices::inviter::{InvitingDevice, suggest_asking_inviter};
 use crate::error::CliError;
@@ -33,6 +34,8 @@ pub(crate) struct TeamJoinArgs {
     /// Set this device's label [default: the host name]
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
+    #[command(flatten)]
+    own_devices: ConfirmDevicesArgs,
 }
 
 impl TeamJoinArgs {
@@ -64,6 +67,7 @@ impl TeamJoinArgs {
             Err(_) => fault,
         })?;
         CliMailbox::create_default(context).await;
+        self.own_devices.settle(context, &link).await?;
         InvitingDevice::of_ticket(&pasted_ticket).offer_as_approver(context, &link).await;
         history::offer_links(context, &link, |_| true).await;
 

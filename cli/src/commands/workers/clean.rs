@@ -242,8 +242,8 @@ async fn remove_leftovers(
         _ => CliOutput {
             exit: if name.is_some() { CliExitCode::Failed } else { CliExitCode::Done },
             ..report.with_note(
-                "Next: keep the work with `messaging merge NAME`, or discard it with `messaging \
-                 discard NAME`.",
+                "Next: keep the work with `messaging merge NAME`, and copy any files that git ignores. Or discard \
+                 it with `messaging discard NAME`.",
             )
         },
     })

@@ -227,7 +227,7 @@ async fn last_task_for(
             .with_remedy("see `messaging task list`.")
     };
     let address: Address =
-        match CliRecipient::parse_any(context, text).await?.resolve(&caller.link).await? {
+        match CliRecipient::parse_agent(context, text).await?.resolve(&caller.link).await? {
             Target::Agent(address) => address,
             _ => return Err(no_task_error()),
         };

@@ -76,6 +76,11 @@ impl ItemDetail {
                 for (label, reason) in wording::request_reasons(held) {
                     detail.add(label, reason.one_line(usize::MAX));
                 }
+                if held.reasons().unconfirmed {
+                    detail.warnings.push(
+                        "Its device has your name, but you have not confirmed that it is yours.",
+                    );
+                }
                 if text.is_none() {
                     detail.warnings.push("Only its start could be read, so it cannot be allowed.");
                 }

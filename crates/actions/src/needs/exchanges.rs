@@ -370,7 +370,11 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
     let id = request.id();
     let (kind, who, text, step) = match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            let from = overview.agent_name(&held.person, &held.agent);
+            let from = if held.reasons().unconfirmed {
+                format!("unconfirmed {}@{}", held.person, held.label)
+            } else {
+                overview.agent_name(&held.person, &held.agent)
+            };
             let to = held
                 .reasons()
                 .outgoing_to

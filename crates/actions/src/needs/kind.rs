@@ -10,6 +10,8 @@ pub enum AttentionKind {
     Alarm,
     /// An event that was not acknowledged.
     Alert,
+    /// A new device that waits to be confirmed.
+    Device,
     /// An agent's permission prompt.
     Permit,
     /// A colleague's message that needs approval.
@@ -55,6 +57,7 @@ impl AttentionKind {
         match self {
             Self::Alarm => "alarm",
             Self::Alert => "alert",
+            Self::Device => "device",
             Self::Permit => "permit",
             Self::Message => "message",
             Self::Task => "task",

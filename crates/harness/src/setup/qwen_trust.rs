@@ -66,14 +66,15 @@ impl InstalledHarnessSetup {
         let check = |part, hash| {
             check_approval(part, hash, &approvals_file(part, settings_folder), &folder)
         };
-        let hooks_reason = check(ProjectSetupPart::Hooks, hooks_hash(&settings, &folder))
-            // A trusted folder needs no approval of its hooks, but a rejection still counts.
-            .filter(|reason| {
-                is_trusted.is_none() || matches!(reason, HooksDisabledReason::Rejected(..))
-            })
-            .filter(|_| {
-                HarnessVersion::installed_blocking(Harness::Qwen)
-                    .is_none_or(|version| version >= ASKS_ABOUT_HOOKS)
+        let asks_about_hooks = || {
+            HarnessVersion::installed_blocking(Harness::Qwen)
+                .is_none_or(|version| version >= ASKS_ABOUT_HOOKS)
+        };
+        // A trusted folder needs no approval of its hooks, but a rejection still counts.
+        let hooks_reason =
+            check(ProjectSetupPart::Hooks, hooks_hash(&settings, &folder)).filter(|reason| {
+                (is_trusted.is_none() || matches!(reason, HooksDisabledReason::Rejected(..)))
+                    && asks_about_hooks()
             });
         hooks_reason.or_else(|| {
             let mut server = settings["mcpServers"][NAME].as_object()?.clone();
@@ -168,7 +169,8 @@ fn parse_env_file(text: &str) -> Option<Map<String, Value>> {
     let is_blank = |text: &str| text.is_empty() || text.starts_with('#');
     let parse_line = |line: &str| {
         let (name, rest) = line.strip_prefix("export ").unwrap_or(line).split_once('=')?;
-        let (name, rest) = (name.trim(), rest.trim());
+        let name = name.trim();
+        let rest = rest.trim();
         let value = match rest.chars().next() {
             Some(quote @ ('"' | '\'' | '`')) => {
                 let (value, after) = rest.strip_prefix(quote)?.split_once(quote)?;

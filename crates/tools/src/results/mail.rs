@@ -159,9 +159,6 @@ pub(crate) struct MessageOutput {
 pub(crate) struct MessageHeader {
     /// The inbox calls this `kind`, but here `kind` names the kind of result.
     pub(crate) r#type: TaskOrMessage,
-    /// When its stored files can no longer be saved.
-    #[serde(rename = "filesExpireAt", skip_serializing_if = "Option::is_none")]
-    pub(crate) files_expire_at: Option<Ms>,
     #[serde(flatten)]
     pub(crate) item: ReceivedItem,
 }

@@ -94,6 +94,7 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                 }
             }
         }
+        AttentionItem::Device(_) => computer_only_card("New device", WebColorTone::Warn),
         AttentionItem::Tau(_) => computer_only_card("Tau contact", WebColorTone::Warn),
         AttentionItem::Stopped(agent, words) => WebCard {
             at: Some(words.at),

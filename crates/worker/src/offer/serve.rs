@@ -209,8 +209,13 @@ impl OfferServer<'_> {
     /// Lists unread requests and follow-ups, oldest first.
     async fn unread_mail(&self) -> Result<Vec<OfferUnreadMail>, WorkerError> {
         let key = self.offer.key.clone();
-        let list_params =
-            ListItems { key, unread_only: true, limit: Count::clamped(u64::MAX), before: None };
+        let list_params = ListItems {
+            key,
+            unread_only: true,
+            limit: Count::clamped(u64::MAX),
+            id_suffix: None,
+            before: None,
+        };
         let mut items = self.client.call::<call::InboxList>(&list_params).await?.items;
         items.sort_by_key(|item| (item.at, item.sent_at));
 

@@ -148,8 +148,16 @@ class Lab:
 
     def join_as(self, person: str, device: "Person") -> None:
         """Adds a device, labelled with its name, to a person."""
-        ticket = self.alice.cli("team", "invite", person)["ticket"]
-        device.cli("team", "join", "--label", device.name, stdin=ticket + "\n")
+        ticket = self.alice.cli("team", "invite", person, "--yes")["ticket"]
+        first = {"alice": self.alice, "bob": self.bob}.get(person)
+        known = ["--confirm", first.fingerprint()] if first else []
+        device.cli("team", "join", "--label", device.name, *known, stdin=ticket + "\n")
+        if first is self.bob:
+            confirm = ["device", "confirm", device.fingerprint(), "--yes"]
+            assert until(lambda: self.bob.run(*confirm).returncode == 0)
+            # Alice is asked only if she lets her agents write to him.
+            assert until(lambda: device.name in self.alice.run("team", "list").stdout)
+            self.alice.run(*confirm)
 
     def remove_device(self, person: str, device: "Person") -> None:
         self.alice.cli("team", "remove", f"{person}@{device.name}", "--yes")
@@ -315,6 +323,9 @@ class Person:
         levels = ("--ask", "open", "--send", "open")
         assert until(lambda: self.run("grant", "set", other, *levels, "--yes").returncode == 0)
         self.cli("inbox")
+
+    def fingerprint(self) -> str:
+        return self.cli("device", "status")["fingerprint"]
 
     def restore_defaults(self, other: "Person") -> None:
         """Takes back what `welcome` gave."""

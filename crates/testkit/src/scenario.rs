@@ -140,6 +140,7 @@ enum SimRequestPurpose {
         person: String,
     },
     Requests(usize),
+    Unconfirmed(usize),
     Answered,
     /// A chat message from a person or an agent.
     Line(usize),
@@ -454,6 +455,7 @@ impl SimScenario {
                 self.record_allowed_person(device, person)
             }
             SimRequestPurpose::Requests(device) => self.requests_listed(device, result),
+            SimRequestPurpose::Unconfirmed(device) => self.confirm_devices(device, result),
             SimRequestPurpose::Line(line) => self.circle.on_accepted(line, result),
             SimRequestPurpose::Subscribe(_)
             | SimRequestPurpose::Cancel
@@ -514,6 +516,7 @@ impl SimScenario {
             | SimRequestPurpose::TeamAct
             | SimRequestPurpose::Welcome { .. }
             | SimRequestPurpose::Requests(_)
+            | SimRequestPurpose::Unconfirmed(_)
             | SimRequestPurpose::Answered
             | SimRequestPurpose::Said => {}
         }

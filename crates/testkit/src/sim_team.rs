@@ -53,38 +53,66 @@ impl SimTeam {
             violations: Vec::new(),
             clients: BTreeMap::new(),
         };
-        let mut team_id = json!("garden");
-
         for &(name, label, offset) in devices {
-            let device =
-                if is_directory { team.world.add_hosted(0) } else { team.world.add_machine(0) };
-            team.world.network_mut().set_quality(device, SimLinkLatency { delay: 1, worst: 50 });
-            team.switch_on(device);
-            let person = if is_directory {
-                team.sign_in(device, name)
-            } else {
-                team.join(device, name, label, &mut team_id)
-            };
-            team.persons.push(person);
-            team.advance(20_000);
-            let status = team.must(device, "daemon.status", json!({}));
-            team.labels.push(status["identity"]["label"].as_str().unwrap_or(label).to_owned());
-            team.switch_off(device);
-            team.world.set_clock(SimProcessId::Daemon(device), offset);
-            team.switch_on(device);
-            team.advance(2_000);
+            team.add_device(name, label, offset, 0);
+        }
+
+        // Each person confirms their devices, and so do their colleagues.
+        for device in 0..devices.len() {
+            for other in 0..devices.len() {
+                if !is_directory && team.persons[..other].contains(&team.persons[other]) {
+                    team.confirm(device, other);
+                    team.confirm(other, device);
+                }
+            }
         }
         team
     }
 
-    fn join(&mut self, device: usize, name: &str, label: &str, team_id: &mut Value) -> String {
-        let params = json!({"relay": RELAY_URL, "team": team_id, "person": name, "label": label});
-        if device == 0 {
-            *team_id = self.must(device, "team.create", params)["team"].take();
+    /// Adds a device, and returns its number. In a team, the device `admin` admits it.
+    pub(crate) fn add_device(
+        &mut self,
+        name: &str,
+        label: &str,
+        clock_offset: i64,
+        admin: usize,
+    ) -> usize {
+        let is_directory = self.world.pins().is_some();
+        let device =
+            if is_directory { self.world.add_hosted(0) } else { self.world.add_machine(0) };
+        self.world.network_mut().set_quality(device, SimLinkLatency { delay: 1, worst: 50 });
+        self.switch_on(device);
+        let person = if is_directory {
+            self.sign_in(device, name)
         } else {
+            self.join(device, name, label, admin)
+        };
+        self.persons.push(person);
+        self.advance(20_000);
+        let status = self.must(device, "daemon.status", json!({}));
+        self.labels.push(status["identity"]["label"].as_str().unwrap_or(label).to_owned());
+        self.switch_off(device);
+        self.world.set_clock(SimProcessId::Daemon(device), clock_offset);
+        self.switch_on(device);
+        self.advance(2_000);
+        device
+    }
+
+    pub(crate) fn confirm(&mut self, on: usize, device: usize) {
+        let id = self.must(device, "device.status", json!({}))["device"].take();
+        self.must(on, "device.confirm", json!({"device": id}));
+    }
+
+    fn join(&mut self, device: usize, name: &str, label: &str, admin: usize) -> String {
+        let mut params =
+            json!({"relay": RELAY_URL, "team": "garden", "person": name, "label": label});
+        if device == 0 {
+            self.must(device, "team.create", params);
+        } else {
+            params["team"] = self.must(admin, "daemon.status", json!({}))["team"]["id"].take();
             let mut member = self.must(device, "team.pair", params);
             member.as_object_mut().and_then(|fields| fields.remove("card"));
-            self.must(0, "team.add", member);
+            self.must(admin, "team.add", member);
             self.must(device, "team.claim", json!({}));
         }
         name.to_owned()

@@ -2,11 +2,13 @@
 //!
 //! After each step, the oracle says who may have which text, what wakes the agent and which answer leaves.
 //! `properties` adds the checks that need no oracle. In a second story the agent writes through every method and field,
-//! and `disclosure` checks what Ada gets of that. With a trace, a failing story shrinks first.
+//! and `disclosure` checks what Ada gets of that. In `namesakes`, devices join under existing names.
+//! With a trace, a failing story shrinks first.
 
 mod agent;
 mod disclosure;
 mod methods;
+mod namesakes;
 mod oracle;
 mod people;
 mod properties;
@@ -48,8 +50,11 @@ pub fn run(seed: u64, trace: Option<fn(&str)>) -> (SimReport, BTreeSet<String>) 
     let Some((steps, revocation)) = draw(seed, &(step::story(), step::revocation())) else {
         return report_no_story(seed);
     };
-    let (mut report, called) = play_and_report(seed, steps, trace);
+    let (mut report, mut called) = play_and_report(seed, steps, trace);
     report.violations.extend(properties::order_gives_no_rights(seed, &revocation));
+    report
+        .violations
+        .extend(namesakes::new_devices_get_rights_only_when_confirmed(seed, &mut called));
     (report, called)
 }
 

@@ -103,8 +103,25 @@ fn search_finds_both_sent_and_received_mail() {
 }
 
 #[test]
+fn an_export_of_questions_has_only_them_and_their_replies() {
+    let (mut engines, api, web) = engines();
+    let [asked, _] = ["asked", "other"].map(|text| engines.send(&api, "bob/web", text));
+    engines.advance(1_000);
+    let reply = json!({"to": "alice/api", "replyTo": asked, "parts": [{"text": "answer"}]});
+    let reply = engines.ask(&web, "msg.send", reply).unwrap()["results"][0]["envelopeId"].take();
+    engines.advance(1_000);
+
+    let entries = export(&mut engines, 1, json!({"questions": [asked]}));
+    let found: Vec<_> = entries.iter().map(|entry| entry["id"].clone()).collect();
+    assert_eq!(found, [json!(asked), reply]);
+}
+
+#[test]
 fn search_index_matches_a_full_scan_and_drops_deleted_mail() {
     let (mut engines, api, web) = engines();
+    engines.configure(0, |config| config.retention.keeps_sent = false);
+    engines.admin(0);
+    let api = engines.resume(&api);
     let texts =
         ["İstanbul STRAßE", "say \"hi\" OR NOT (x*)", "before\0after", "日本語のテキスト", "ab"];
     let queries = ["i̇stanbul traß", "\"hi\" (x*)", "after", "本語の", "ab", "nowhere"];
@@ -131,8 +148,8 @@ fn search_index_matches_a_full_scan_and_drops_deleted_mail() {
     assert_eq!(found(&mut engines), scanned);
 
     // The delivery of unread mail counts as finished when the mail expires, and its record is kept
-    // for 30 days from then. The default limit for chats then warns for a week.
-    for days in [8, 31, 8] {
+    // for 30 days from then.
+    for days in [8, 31] {
         engines.skip(days * 86_400_000);
         engines.advance(61_000);
     }

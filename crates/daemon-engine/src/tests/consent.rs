@@ -7,6 +7,7 @@ mod answers;
 mod asks;
 mod backlog;
 mod cards;
+mod confirming;
 mod devices;
 mod faults;
 mod grants;

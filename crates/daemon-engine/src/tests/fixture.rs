@@ -166,6 +166,20 @@ impl DaemonEngineFixture {
         engines
     }
 
+    /// Like [`Self::reserved`], but no other device has confirmed the one at `newcomer`.
+    pub(crate) fn with_unconfirmed(names: &[(&str, &str)], newcomer: usize) -> Self {
+        let mut engines = Self::founded(names, false);
+        let key = format!("device.confirmed.{}", engines.machine(newcomer));
+        for at in 0..names.len() {
+            let store = engines.kill(at);
+            store.write(|tx| crate::store::kv::delete(tx, &key)).unwrap();
+            engines.start(at, store);
+        }
+        engines.relay.up = true;
+        engines.advance(10_000);
+        engines
+    }
+
     /// Builds a team. If `open` is set, its persons accept requests from each other's agents, and let their own
     /// write unseen; otherwise they have no grants.
     fn founded(names: &[(&str, &str)], open: bool) -> Self {

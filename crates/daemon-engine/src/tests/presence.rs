@@ -121,7 +121,7 @@ fn session_details_are_published_only_when_shared() {
         assert_eq!(session["tier"], "push");
         assert_eq!(session["wake"], true);
         assert_eq!(body["label"], "laptop");
-        assert_eq!(body["features"], json!(["tasks", "approvals", "unlisted"]));
+        assert_eq!(body["features"], json!(["tasks", "approvals", "own-state"]));
         assert!(body.get("away").is_none());
     }
 }

@@ -5,6 +5,8 @@
 
 mod recording;
 
+use std::collections::BTreeSet;
+
 use messaging_core::time::Now;
 use messaging_core::url::origin;
 use messaging_relay_engine::{
@@ -146,6 +148,16 @@ fn open_permissions_of_8e39a492_wait_in_review_and_their_questions_return_to_the
     for question in old.json("questions.json").as_array().unwrap() {
         check_request(&mut engines, question, true);
     }
+}
+
+#[test]
+fn each_device_that_8e39a492_knew_is_confirmed() {
+    let engines = ReleasedDataFixture::of("8e39a492/people").start();
+    let known: BTreeSet<_> = engines.engine(0).realm.devices().map(|known| known.machine).collect();
+    let confirmed = engines.count(0, "SELECT count(*) FROM kv WHERE key GLOB 'device.confirmed.*'");
+    assert!(known.len() > 1 && usize::try_from(confirmed).unwrap() >= known.len());
+    assert!(engines.engine(0).realm.stated_confirmations().is_empty());
+    assert!(known.iter().all(|device| engines.engine(0).realm.is_confirmed(device)));
 }
 
 #[test]

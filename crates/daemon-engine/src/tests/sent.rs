@@ -124,7 +124,10 @@ fn a_sender_reads_its_own_message_while_copies_are_kept() {
     let id = engines.send(&api, "bob/web", "what I said");
     let read = engines.ask(&api, "item.read", json!({"id": id})).unwrap();
     assert_eq!(read["message"]["parts"], json!([{"text": "what I said"}]));
-    engines.configure(0, |config| config.retention.sent_text = false);
+    engines.configure(0, |config| {
+        config.retention.sent_text = false;
+        config.retention.keeps_sent = false;
+    });
     let api = engines.resume(&api);
     let quiet = engines.send(&api, "bob/web", "not kept");
     let read = engines.ask(&api, "item.read", json!({"id": quiet})).unwrap();
@@ -141,4 +144,29 @@ fn a_sender_reads_its_own_message_while_copies_are_kept() {
     engines.advance(1_000);
     assert_eq!(engines.count(0, "SELECT count(*) FROM sent"), 0);
     assert_eq!(engines.count(0, "SELECT count(*) FROM sent_text"), 0);
+}
+
+#[test]
+fn the_end_of_an_id_finds_only_the_sessions_own_mail() {
+    let (mut engines, api, web) = engines();
+    let ids = ["one", "two"].map(|text| engines.send(&api, "bob/web", text));
+    let other = engines.session(0, "other", json!({}));
+    for length in [4, 7, 26] {
+        let params = json!({"idSuffix": ids[0][26 - length..].to_lowercase()});
+        for (session, method, expected) in [
+            (&api, "sent.list", &ids[..1]),
+            (&web, "inbox.list", &ids[..1]),
+            (&api, "inbox.list", &[]),
+            (&other, "sent.list", &[]),
+        ] {
+            let page = engines.ask(session, method, params.clone()).unwrap();
+            let found: Vec<_> = page["items"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(|item| item["id"].as_str().unwrap())
+                .collect();
+            assert_eq!(found, expected, "{method}, {length}");
+        }
+    }
 }

@@ -252,7 +252,7 @@ def test_a_plain_headless_run_is_refused_at_once_and_a_parent_cannot_answer_for_
 @pytest.mark.long
 def test_a_prompt_on_the_server_is_answered_on_the_laptop(lab, kind):
     server, laptop = lab.bob, Person(lab, "laptop")
-    laptop.cli("team", "join", "--label", "laptop", stdin=lab.alice.cli("team", "invite", "bob")["ticket"] + "\n")
+    lab.join_as("bob", laptop)
     assert until(lambda: server.run("device", "approver", "add", "laptop", "--yes").returncode == 0)
     (agent,) = install(server, kind)
     ui = Window(lab, ["messaging", "ui"], laptop.env, laptop.work)
@@ -307,8 +307,8 @@ def test_allow_names_the_window_once_qwen_asks_there(lab, kind):
     (prompt,) = prompts(bob)
     assert prompt["canAllow"] and window.shows(agent.question, 90)
 
-    for command in (["allow"], ["allow", prompt["id"]], ["deny", prompt["id"]]):
-        refused = bob.run(*command, "--yes")
+    for command in ("allow", "deny"):
+        refused = bob.run(command, prompt["id"], "--yes")
         assert refused.returncode and "agent's window" in refused.stderr and not refused.stdout, refused
     assert ran(lab) == []
     window.keys("Enter")

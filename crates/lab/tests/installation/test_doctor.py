@@ -213,10 +213,10 @@ def test_a_repair_restores_a_guard_and_never_an_approval(lab, kind, old, new, fo
     assert (agent.settings.read_text() != edited) == repaired
 
 
-def test_the_manuals_first_step_of_a_downgrade_leaves_no_flag_of_this_version(lab):
+def test_the_manuals_step_for_a_downgrade_leaves_no_flag_of_this_version(lab):
     agents = install(lab.bob, *HARNESSES.values(), flags=None)
     lab.bob.cli("init", "--yes")
-    step = re.search(r"(?s)## Downgrade.*?1\. Run `messaging (.*?)`", (DOCS / "users/upgrading.md").read_text())[1]
+    step = re.search(r"(?s)## Downgrade.*?\. Run `messaging (.*?)`", (DOCS / "users/upgrading.md").read_text())[1]
     for agent in agents:
         changes = lab.bob.cli(*step.replace("HARNESS", agent.name).split(), "--yes")["changes"]
         files = [pathlib.Path(one["path"]) for one in changes]

@@ -164,3 +164,57 @@ def test_a_copy_gets_its_own_item_and_a_link_to_the_home_is_no_copy(lab):
 
     assert migrate(bob, "file").returncode == 0 and migrate(bob, "file", copy).returncode == 0
     assert keyring.count() == 0
+
+
+def type_init(lab, person, **variables):
+    """Types `init` on a desktop, says yes to its plan, and returns the window."""
+    command = ["messaging", "init", "--no-setup", "--no-service", "--no-notify"]
+    window = Window(lab, command, person.env | {"DISPLAY": ":0"} | variables, person.work)
+    if until(lambda: "[y/N]" in window.screen or "Next:" in window.screen) and "[y/N]" in window.screen:
+        window.type("y")
+    assert window.shows("Next:"), window.screen
+    return window
+
+
+def test_a_typed_init_keeps_the_keys_in_the_keyring_through_a_reboot_a_backup_and_a_purge(lab):
+    bob = lab.bob
+    keyring, key, home = Keyring(bob), key_of(bob), bob.home / ".messaging"
+    assert "Store your keys in your keyring" in type_init(lab, bob).screen
+    assert keyring.count() == 1 and key not in identity(bob)
+    assert lab.alice.mail("bob/cli", "first") and bob.got("first")
+
+    bob.cli("snapshot", "--to", str(bob.home / "backup"), "--with-keys")
+    assert key in (bob.home / "backup/identity.json").read_text() and keyring.count() == 1
+
+    # After a reboot, the keyring is locked until the person logs in.
+    bob.cli("daemon", "stop", "--yes")
+    pointer = identity(bob)
+    keyring.call("Lock", f"array:objpath:{COLLECTIONS}/login")
+    assert bob.run("daemon", "start").returncode and identity(bob) == pointer
+    keyring.log_in()
+    bob.cli("daemon", "start")
+
+    assert bob.cli("uninstall", "--purge", "--yes")["left"] == [] and keyring.count() == 0
+    shutil.copytree(bob.home / "backup", home)
+    bob.cli("daemon", "start")
+    bob.welcome("alice")
+    assert lab.alice.mail("bob/cli", "second") and until(lambda: bob.got("second"))
+
+
+@pytest.mark.parametrize("case", ["absent", "locked", "ssh", "no desktop", "script", "chosen"])
+def test_the_keys_stay_in_the_file_unless_a_desktop_can_keep_them(lab, case):
+    bob = lab.bob
+    before = identity(bob)
+    keyring = None if case == "absent" else Keyring(bob)
+    if case == "locked":
+        keyring.call("Lock", f"array:objpath:{COLLECTIONS}/login")
+    if case == "chosen":
+        bob.cli("config", "set", "identity.store", "file")
+
+    if case == "script":
+        bob.env["DISPLAY"] = ":0"
+        bob.cli("init", "--no-setup", "--no-service", "--yes")
+    else:
+        variables = {"ssh": {"SSH_CONNECTION": "::1 1 ::1 22"}, "no desktop": {"DISPLAY": ""}}.get(case, {})
+        assert "keyring" not in type_init(lab, bob, **variables).screen
+    assert identity(bob) == before and bob.cli("daemon", "status")

@@ -26,8 +26,6 @@ MODES = [
     pytest.param(ClaudeCode, ["--permission-mode", "bypassPermissions"], id="claude-code-bypass"),
     pytest.param(ClaudeCode, ["--permission-mode", "auto"], id="claude-code-auto", marks=LONG),
     pytest.param(ClaudeCode, ["--permission-mode", "acceptEdits"], id="claude-code-edits", marks=LONG),
-    pytest.param(ClaudeCode, ["--permission-mode", "plan"], id="claude-code-plan", marks=LONG),
-    pytest.param(ClaudeCode, ["--permission-mode", "dontAsk"], id="claude-code-dont-ask", marks=LONG),
     pytest.param(Codex, [], id="codex-default"),
 ]
 
@@ -63,6 +61,32 @@ def test_a_message_leaves_after_the_persons_key_and_not_before(lab, kind, flags)
     lab.alice.cli("read", next(item["id"] for item in lab.alice.cli("inbox")["items"] if item["preview"] == TEXT))
     lab.alice.cli("reply", "9443")
     assert "9443" in bob.agent.model.next().new and not held(lab.bob)
+
+
+@LONG
+def test_plan_mode_asks_before_the_call_and_again_before_the_message_leaves(lab):
+    bob = Writer(lab, ClaudeCode, "--permission-mode", "plan")
+    turn, call = bob.agent.tool(bob.turn, "send", to="alice", text=TEXT)
+    turn.start(call)
+    assert bob.window.shows(DIALOG), bob.window.screen
+    confirm(bob.agent, bob.window)
+    turn = bob.agent.model.next()
+    assert_held(lab)
+
+    turn.start(("messaging_confirm", {"to": "alice", "text": TEXT}))
+    wait_for_question(bob.agent, bob.window, TEXT)
+    assert_held(lab)
+    confirm(bob.agent, bob.window)
+    assert until(lambda: lab.alice.got(TEXT)), bob.window.screen
+
+
+@LONG
+def test_claude_code_keeps_the_message_if_it_never_asks(lab):
+    bob = Writer(lab, ClaudeCode, "--permission-mode", "dontAsk")
+    start_sending(bob.agent, bob.turn, to="alice", text=TEXT)
+    bob.agent.model.next().say()
+    assert_held(lab)
+    assert bob.window.shows("messaging allow"), bob.window.screen
 
 
 @pytest.mark.parametrize("kind", [ClaudeCode, Codex])

@@ -254,8 +254,10 @@ def test_an_invitation_mentions_the_sleeping_host_once_and_an_earlier_ticket(lab
 
 def test_a_members_second_computer_is_asked_about_prompts(lab):
     spare = Person(lab, "spare")
-    (spare.work / "line").write_text(lab.alice.cli("invite", "bob")["line"])
+    (spare.work / "line").write_text(lab.alice.cli("invite", "bob", "--yes")["line"])
     window = typed(spare, "messaging team join --label spare <line")
+    assert window.shows(lab.bob.fingerprint()), window.screen
+    window.keys("-l", "y\n")
     assert window.shows("Let desk,"), window.screen
     window.keys("-l", "y\n")
     assert window.shows("desk can now answer"), window.screen
@@ -356,6 +358,8 @@ def test_a_second_computer_follows_its_owner_into_another_team(lab):
         )
         window.keys("-l", "y\n")
         if computer is desk:
+            assert window.shows(laptop.fingerprint(), 60), window.screen
+            window.keys("-l", "y\n")
             assert window.shows("Optional: Let laptop", 60), window.screen
             window.keys("Enter")
         assert window.shows("ENDED", 60), window.screen

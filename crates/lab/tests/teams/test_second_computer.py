@@ -84,11 +84,13 @@ def test_only_a_typed_yes_makes_ones_own_inviting_device_an_approver(lab):
         assert window.shows("ENDED") and approvers(new) == expected, window.screen
 
     # Bob has a device with the same label as Alice's, and neither is offered.
-    ticket = lab.alice.cli("team", "invite", "bob")["ticket"].removeprefix("messaging1.")
+    ticket = lab.alice.cli("team", "invite", "bob", "--yes")["ticket"].removeprefix("messaging1.")
     named = json.loads(base64.urlsafe_b64decode(ticket + "=="))
     named["inviter"] = next(one["machine"] for one in lab.alice.cli("team", "list")["members"] if one.get("self"))
     ticket = base64.urlsafe_b64encode(json.dumps(named).encode()).decode().rstrip("=")
     window = typed(Person(lab, "other"), f"echo messaging1.{ticket} | messaging team join --label other")
+    assert window.shows("has your name"), window.screen
+    window.keys("-l", "n\n")
     assert window.shows("ENDED") and "bob@other" in window.screen and "prompts" not in window.screen
 
 

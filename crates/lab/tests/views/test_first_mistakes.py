@@ -133,7 +133,7 @@ def test_a_person_who_has_left_is_not_told_to_leave_or_that_they_were_removed(la
             assert wrong not in text, command
 
     assert "messaging join -" in lab.bob.run("status").stdout
-    ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
+    ticket = lab.alice.cli("team", "invite", "bob", "--yes")["ticket"]
     lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
     assert until(lambda: len(lab.alice.cli("team", "list")["members"]) == 2)
 
@@ -143,7 +143,7 @@ def test_each_way_to_archive_a_team_names_the_workers_that_it_stops(lab, command
     lab.bob.cli("spawn", "--name", "done", "--wait", "--", "true")
     lab.bob.cli("spawn", "--name", "busy", "--", "tail", "-f", "/dev/null")
     lab.bob.cli("team", "leave", "--yes")
-    (lab.bob.work / "ticket").write_text(lab.alice.cli("team", "invite", "bob")["ticket"])
+    (lab.bob.work / "ticket").write_text(lab.alice.cli("team", "invite", "bob", "--yes")["ticket"])
 
     terminal = Terminal(lab.bob)
     terminal.type(f"messaging {command}")
@@ -180,7 +180,7 @@ def test_a_window_keeps_its_name_in_a_new_team_beside_a_worker(lab, kind):
     desk.agent.model.next(60)
     lab.bob.cli("team", "leave", "--yes")
 
-    ticket = lab.alice.cli("team", "invite", "bob")["ticket"]
+    ticket = lab.alice.cli("team", "invite", "bob", "--yes")["ticket"]
     lab.bob.cli("join", "-", "--yes", "--no-service", "--no-setup", "--no-notify", stdin=ticket)
     assert until(lambda: lab.bob.agent().get("state") == "idle")
     assert "mcp-2" not in lab.bob.run("agents", "--all").stdout

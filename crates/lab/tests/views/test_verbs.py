@@ -79,7 +79,7 @@ def test_a_verb_has_only_the_rights_of_its_command(lab):
     assert len(lab.bob.cli("workers")["workers"]) == 1
 
 
-def test_a_short_name_is_an_agents_unless_a_person_has_it(lab):
+def test_a_short_name_is_an_agents_unless_a_person_has_it_too(lab):
     bob = lab.bob
     (agent,) = install(bob, Codex, flags=None)
     init(agent, "alice")
@@ -88,7 +88,8 @@ def test_a_short_name_is_an_agents_unless_a_person_has_it(lab):
 
     for name in "codex", "Codex", "alice@desk", "codex@desk":
         assert bob.cli("send", name, f"To {name}.", "--no-wake")["to"] == "bob/alice@desk"
-    bob.cli("send", "alice", "To the person.")
+    assert "person:alice" in bob.run("send", "alice", "To the person.").stderr
+    bob.cli("send", "person:alice", "To the person.")
     log = bob.run("log", "codex").stdout
     assert "To Codex." in log and "To the person." not in log
 

@@ -45,7 +45,7 @@ fn a_copy_of_a_home_at_work_is_whole_private_and_holds_no_key() {
     let mut found: Vec<_> =
         fs::read_dir(&to).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap()).collect();
     found.sort();
-    assert_eq!(found, ["config.json", "manifest.json", "messaging.db"]);
+    assert_eq!(found, [".gitignore", "config.json", "manifest.json", "messaging.db"]);
     assert_eq!(mode(&to), 0o700);
     assert!(found.iter().all(|name| mode(&to.join(name)) == 0o600));
     assert_eq!(

@@ -44,6 +44,7 @@ fn arrives(
     });
     let message: Value = serde_json::from_str(&raw).unwrap();
     let folder = bob.home().join(format!("saved-{id}"));
+    fs::create_dir(&folder).unwrap();
     bob.ok(&["read", id, "--save", folder.to_str().unwrap()]);
     let mut files: Vec<_> =
         fs::read_dir(&folder).unwrap().map(|file| file.unwrap().path()).collect();

@@ -97,7 +97,7 @@ fn two_persons_write_to_each_other_directly() {
 #[test]
 fn chat_message_to_oneself_reaches_all_own_devices() {
     let (fixture, alice, desk) = E2eFixture::alice_and_bob();
-    let phone = fixture.guest(&alice, "bob", "phone");
+    let phone = fixture.bobs_phone(&alice, &desk);
     desk.ok(&["send", "me", "milk"]);
     let line = arrives(&phone, "me", "milk");
     assert_eq!((&line["direction"], line.get("state")), (&json!("out"), None));
@@ -162,9 +162,10 @@ fn channel_is_created_filled_changed_and_left() {
     assert_eq!(bob.fails(&["channel", "remove", "ops", "carol", "--yes"]), failure(5, "forbidden"));
     alice.ok(&["channel", "remove", "ops", "carol", "--yes"]);
     wait("the end for carol", || {
-        (carol.run(&["channel", "show", "ops"]).status == 6).then_some(())
+        carol.ok(&["channel", "show", "ops"]).contains("you were removed").then_some(())
     });
-    assert_eq!(carol.fails(&["send", "#ops", "x"]), failure(6, "not_found"));
+    assert_eq!(carol.fails(&["send", "#ops", "x"]), failure(5, "forbidden"));
+    assert_eq!(texts(&carol, "#ops"), ["thanks"]);
     wait("the news", || (members(&bob, "ops") == ["alice", "bob"]).then_some(()));
     assert_eq!(bob.run(&["channel", "leave", "ops"]).status, 2);
     bob.ok(&["channel", "leave", "ops", "--yes"]);

@@ -284,7 +284,7 @@ fn of_many_concurrent_answers_only_a_denial_can_follow_the_first() {
 #[test]
 fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
     let (fixture, alice, desk, mut at_desk) = strangers();
-    let phone = fixture.stranger(&alice, "bob", "phone");
+    let phone = fixture.bobs_phone(&alice, &desk);
     let mut at_phone = phone.agent_known_to(&alice, "bob/api@phone");
     let mut web = alice.agent("web");
 
@@ -324,7 +324,7 @@ fn two_machines_of_one_person_that_answer_at_the_same_moment_agree() {
 fn removed_devices_permissions_lapse_and_its_blocks_stay() {
     let (fixture, alice, desk, _api) = strangers();
     let carol = fixture.stranger(&alice, "carol", "pc");
-    let phone = fixture.stranger(&alice, "bob", "phone");
+    let phone = fixture.bobs_phone(&alice, &desk);
     let mut web = alice.agent("web");
     let mut tool = carol.agent("tool");
     carol.knows("bob/api@desk");

@@ -63,6 +63,13 @@ fn two(fixture: &E2eFixture) -> (E2eDevice, E2eDevice) {
     (alice, bob)
 }
 
+/// Makes a device fetch a file from the relay each time that it is saved, and only then.
+fn keep_no_files(device: &mut E2eDevice) {
+    device.stop();
+    device.ok(&["config", "set", "files.keepBytes", "0"]);
+    device.start_connected();
+}
+
 #[track_caller]
 pub(crate) fn send(machine: &E2eDevice, to: &str, path: &str) -> String {
     let sent = machine.json(&["send", to, "--file", path]);
@@ -228,12 +235,19 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
     assert!(fs::read(&result).unwrap() == build);
     assert_eq!(result.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(web.refusal("read", json!({"id": task, "save": true})).unwrap(), "invalid_request");
+
+    // The requester keeps the result's file, and the executor the request's.
+    for device in [&alice, &bob] {
+        let kept = || names(&device.home().join("chat-files"));
+        wait("the kept file", || kept().iter().find(|name| name.ends_with(".kept")).cloned());
+    }
 }
 
 #[test]
 fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     let mut fixture = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
     let (mut alice, mut bob) = two(&fixture);
+    keep_no_files(&mut bob);
     let (path, bytes) = sample(fixture.path(), "big", 4 * SEGMENT);
     fixture.relay.kill().unwrap();
     let ran = alice.run(&["send", "bob/cli", "--file", &path]);
@@ -258,6 +272,7 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
     }
     fixture.relay.restart().unwrap();
     let into = fixture.path().join("into");
+    fs::create_dir(&into).unwrap();
     let save = command(bob.home(), &["read", &id, "--save", into.to_str().unwrap()]);
     let saving = std::thread::spawn(|| run(save, b""));
     wait("half the file", || {
@@ -283,7 +298,8 @@ fn an_upload_and_a_download_continue_where_a_kill_stopped_them() {
 #[test]
 fn every_altered_truncated_or_swapped_segment_is_refused() {
     let fixture = E2eFixture::new();
-    let (alice, bob) = two(&fixture);
+    let (alice, mut bob) = two(&fixture);
+    keep_no_files(&mut bob);
     let (path, bytes) = sample(fixture.path(), "big", 3 * SEGMENT);
     send(&alice, "bob/cli", &path);
     let other = at_relay(&fixture).remove(0);
@@ -291,6 +307,7 @@ fn every_altered_truncated_or_swapped_segment_is_refused() {
     let folder = at_relay(&fixture).into_iter().find(|folder| *folder != other).unwrap();
     let file = stored(&bob, &id);
     let into = fixture.path().join("into");
+    fs::create_dir(&into).unwrap();
     let read = |folder: &Path, segment: usize| fs::read(folder.join(segment.to_string())).unwrap();
     for segment in 0..3 {
         let right = read(&folder, segment);

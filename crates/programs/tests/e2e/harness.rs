@@ -141,7 +141,7 @@ impl E2eFixture {
     /// Starts a device that joins a team by an invite, with no grants in either direction.
     pub(crate) fn stranger(&self, admin: &E2eDevice, person: &str, label: &str) -> E2eDevice {
         let machine = self.machine(&format!("{person}-{label}"));
-        let ticket = admin.ok(&["team", "invite", person]);
+        let ticket = admin.ok(&["team", "invite", person, "--yes"]);
         assert_eq!(machine.join(&ticket, label).status, 0);
         machine
     }
@@ -152,6 +152,14 @@ impl E2eFixture {
         admin.welcome(person);
         machine.welcome_all();
         machine
+    }
+
+    /// Starts a further device of Bob's, with no grants. It and his `desk` confirm each other.
+    pub(crate) fn bobs_phone(&self, admin: &E2eDevice, desk: &E2eDevice) -> E2eDevice {
+        let phone = self.stranger(admin, "bob", "phone");
+        phone.confirm(desk);
+        desk.confirm(&phone);
+        phone
     }
 
     /// Two persons in one team.
@@ -244,6 +252,16 @@ impl E2eDevice {
 
     pub(crate) fn join(&self, ticket: &str, label: &str) -> CommandOutput {
         self.fed(ticket.as_bytes(), &["team", "join", "--label", label])
+    }
+
+    pub(crate) fn fingerprint(&self) -> String {
+        self.json(&["device", "status"])["fingerprint"].as_str().unwrap().to_owned()
+    }
+
+    /// Waits until this device knows the other, and confirms it.
+    pub(crate) fn confirm(&self, other: &Self) {
+        let confirm = ["device", "confirm", &other.fingerprint(), "--yes"];
+        wait("the new device", || (self.run(&confirm).status == 0).then_some(()));
     }
 
     pub(crate) fn ipc(&self) -> BlockingAdminClient {

@@ -42,7 +42,7 @@ fn home_path_of_maximum_length_works() {
         let started = run(command(&home, &["daemon", "start"]), b"");
         assert_eq!(started.status, 0, "{bytes}: {started:?}");
         let on = |args: &[&str]| run(command(&home, args), b"");
-        let ticket = alice.ok(&["team", "invite", "bob"]);
+        let ticket = alice.ok(&["team", "invite", "bob", "--yes"]);
         let label = format!("m{n}");
         let joined = run(command(&home, &["team", "join", "--label", &label]), ticket.as_bytes());
         let done = [on(&["inbox"]), on(&["status"]), on(&["doctor"]), on(&["daemon", "stop"])];

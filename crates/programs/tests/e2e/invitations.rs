@@ -210,11 +210,11 @@ fn join_moves_a_member_to_the_new_host_and_archives_one_that_it_refuses() {
     let relay = &bob.json(&["team", "host", "--yes", "--address", &free_address()])["relay"];
 
     bob.json(&["team", "finish-move", "--yes"]);
-    let moved = join(&dan, &bob.json(&["invite", "dan"]));
+    let moved = join(&dan, &bob.json(&["invite", "dan", "--yes"]));
     assert!(moved["relay"] == *relay && moved["archive"].is_null(), "{moved}");
 
     // The new host has never heard of Cleo.
-    let invitation = bob.json(&["invite", "cleo"]);
+    let invitation = bob.json(&["invite", "cleo", "--yes"]);
     let kept = cleo.run(&["init", "--yes", "--join", line_of(&invitation)]);
     assert!(kept.stderr.contains("names another relay"), "{kept:?}");
     assert!(!cleo.path(".messaging/archive").exists());
@@ -226,7 +226,7 @@ fn join_moves_a_member_to_the_new_host_and_archives_one_that_it_refuses() {
     assert!(refused.stderr.contains("different history"), "{refused:?}");
     assert!(ada.json(&["team", "list"])["relay"] != *relay);
     bob.json(&["team", "remove", "ada-l", "--yes"]);
-    assert_eq!(join(&ada, &bob.json(&["invite", "ada-l"]))["relay"], *relay);
+    assert_eq!(join(&ada, &bob.json(&["invite", "ada-l", "--yes"]))["relay"], *relay);
     assert!(ada.path(".messaging/archive/1").exists());
 
     let archive = cleo.path(".messaging/archive/1");

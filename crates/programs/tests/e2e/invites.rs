@@ -81,7 +81,7 @@ fn an_invite_admits_one_machine_once() {
 #[test]
 fn a_label_that_is_taken_leaves_the_invite_open() {
     let (fixture, alice, _bob) = E2eFixture::alice_and_bob();
-    let ticket = alice.ok(&["team", "invite", "bob"]);
+    let ticket = alice.ok(&["team", "invite", "bob", "--yes"]);
     let second = fixture.machine("second");
     assert_eq!(second.join(&ticket, "desk").failure(), failure(5, "forbidden"));
     assert_eq!(second.join(&ticket, "phone").status, 0);

@@ -58,7 +58,7 @@ fn killed_between_redeem_and_save(wired: &ProxiedTeamFixture) -> (E2eDevice, Str
         bob.kill();
         assert_eq!(joining.join().unwrap().failure(), failure(3, "daemon_unavailable"));
     });
-    let config = std::fs::read_to_string(bob.home().join("config.json")).unwrap();
+    let config = std::fs::read_to_string(bob.home().join("config.json")).unwrap_or_default();
     assert!(!config.contains("relay"), "nothing was saved yet");
     wired.proxy.hold(None);
     (bob, ticket)
@@ -96,7 +96,7 @@ fn a_join_that_is_killed_at_any_moment_takes_one_place_or_none() {
     let mut rng = SimRng::new(5);
 
     for n in 0..12 {
-        let ticket = alice.ok(&["team", "invite", "bob"]);
+        let ticket = alice.ok(&["team", "invite", "bob", "--yes"]);
         let name = format!("bob{n}");
         let label = format!("desk{n}");
         let mut bob = fixture.machine(&name);

@@ -1,4 +1,4 @@
-//! Tests that the small files of a chat last as long as their messages.
+//! Tests that the files of a chat last as long as their messages.
 //! Spec: §6.10 "Kept files"
 
 use std::fs;
@@ -43,7 +43,7 @@ fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
 }
 
 #[test]
-fn a_file_is_not_kept_if_it_is_large_past_the_quota_or_from_a_muted_person() {
+fn a_file_of_any_size_is_kept_within_the_quota_also_from_a_muted_person() {
     let (fixture, alice, mut bob) = E2eFixture::alice_and_bob();
     let carol = fixture.guest(&alice, "carol", "desk");
     bob.stop();
@@ -58,18 +58,44 @@ fn a_file_is_not_kept_if_it_is_large_past_the_quota_or_from_a_muted_person() {
 
     let muted = send_bytes(&carol, 200_000);
     let ids = [(10 << 20) + 1, 200_000, 200_000, 16].map(|size| send_bytes(&alice, size));
-    for (device, expected) in
-        [(&alice, [false, true, true, true]), (&bob, [false, true, false, true])]
-    {
+    for (device, expected) in [(&alice, [true; 4]), (&bob, [false, true, false, true])] {
         wait("the kept files", || {
             (ids.each_ref().map(|id| is_kept(device, id)) == expected).then_some(())
         });
     }
-    assert!(!is_kept(&bob, &muted));
-
-    bob.ok(&["grant", "set", "carol", "--chat", "open", "--yes"]);
     wait_until_kept(&bob, &muted);
     assert_eq!(names(&bob.home().join("chat-files")).len(), 3);
+
+    bob.stop();
+    bob.start();
+    let advice = "does not fit into `files.keepBytes`";
+    wait("the alert", || bob.ok(&["status"]).contains(advice).then_some(()));
+}
+
+#[test]
+fn the_files_of_mail_are_kept_until_it_is_deleted() {
+    let (mut fixture, alice, bob) = E2eFixture::alice_and_bob();
+    bob.ok(&["inbox"]);
+    alice.knows("bob/cli@desk");
+    let (path, bytes) = sample(fixture.path(), "a.bin", 3 << 20);
+    let remote = send(&alice, "bob/cli", &path);
+    let local =
+        bob.json(&["send", "me/cli", "--file", &path, "--as", "notes"])["envelopeId"].take();
+    let kept = || names(&bob.home().join("chat-files"));
+    let count = |expected| {
+        wait("the kept files", || {
+            (kept().iter().filter(|name| name.ends_with(".kept")).count() == expected).then_some(())
+        });
+    };
+    count(2);
+
+    fixture.relay.kill().unwrap();
+    wait("an empty spool", || names(&bob.home().join("files")).is_empty().then_some(()));
+    for (left, id) in [(1, remote.as_str()), (0, local.as_str().unwrap())] {
+        assert!(saved(&bob, id, "a.bin") == bytes);
+        bob.ok(&["delete", id, "--yes"]);
+        count(left);
+    }
 }
 
 #[test]

@@ -83,7 +83,8 @@ fn a_send_can_wait_until_it_is_read() {
 #[test]
 fn two_devices_of_one_person_are_distinguished_by_label() {
     let (fixture, alice, desk) = E2eFixture::alice_and_bob();
-    let phone = fixture.guest(&alice, "bob", "phone");
+    let phone = fixture.bobs_phone(&alice, &desk);
+    phone.welcome_all();
     let mut at_desk = desk.agent("api");
     let mut at_phone = phone.agent("api");
     phone.agent("only-here");

@@ -17,6 +17,7 @@ mod chaos;
 mod chats;
 mod consent;
 mod debug_log;
+mod defaults;
 mod delegation;
 mod deleting;
 mod directory;

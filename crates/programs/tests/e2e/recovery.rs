@@ -80,7 +80,7 @@ fn keys_without_settings_are_used_again() {
     let (fixture, mut alice, mut bob) = E2eFixture::alice_and_bob();
     let before = [device(&alice), device(&bob)];
     lose_database(&mut bob, |config| *config = json!({}));
-    assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob"]), "other").status, 0);
+    assert_eq!(bob.join(&alice.ok(&["team", "invite", "bob", "--yes"]), "other").status, 0);
     lose_database(&mut alice, |config| *config = json!({}));
     alice.ok(&[
         "team",

@@ -495,10 +495,7 @@ fn channel_member_removal_needs_confirmation() {
     assert_eq!(with(&daemon, &["channel", "remove", "other", "dave", "--yes"]).status, 6);
     let (screen, status) = typed(command(&daemon, &args), "[y/N]", "\n");
     assert_eq!((status, calls(&daemon, "channel.remove")), (Some(1), 0), "{screen}");
-    assert!(
-        screen.contains("Remove dave from #ops. The channel and its messages will be deleted"),
-        "{screen}"
-    );
+    assert!(screen.contains("Remove dave from #ops. They keep the earlier messages"), "{screen}");
     let (screen, status) = typed(command(&daemon, &args), "[y/N]", "y\n");
     assert_eq!((status, calls(&daemon, "channel.remove")), (Some(0), 1), "{screen}");
 }

@@ -33,7 +33,7 @@ fn message() -> Value {
     ], "later": {"kept": true}})
 }
 
-/// The ID of a sent message that is old enough to be on the twentieth page.
+/// The ID of a sent message that only the end of its ID finds.
 const OLD: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAW";
 
 fn daemon() -> FakeDaemon {
@@ -52,7 +52,7 @@ fn answer(method: &str, params: &Value) -> Step {
         "sent.list" => {
             // Each page has one message, a millisecond older than the one before.
             let at = params["before"]["at"].as_u64().unwrap_or(120) - 1;
-            let id = if at == 100 { OLD } else { ULID };
+            let id = if params["idSuffix"] == "5FAW" { OLD } else { ULID };
             Step::Result(
                 json!({"more": true, "items": [{"id": id, "to": "bob/api@laptop", "messageId": "m",
                 "contextId": "c", "stage": "read", "stageAt": at, "at": at, "exp": at}]}),
@@ -367,13 +367,14 @@ fn reading_shows_safe_text_and_raw_gives_every_byte() {
 }
 
 #[test]
-fn id_suffix_lookup_searches_sent_and_inbox_to_the_same_depth() {
+fn the_daemon_looks_up_the_end_of_an_id_in_sent_and_inbox() {
     let daemon = daemon();
     let ran = with(&daemon, &["read", "5faw"]);
     assert_eq!(ran.status, 0, "{ran:?}");
     assert_eq!(params(&daemon, "item.read")["id"], OLD);
-    let pages = |list: &str| daemon.seen().iter().filter(|(method, _)| method == list).count();
-    assert_eq!((pages("inbox.list"), pages("sent.list")), (20, 20));
+    for list in ["inbox.list", "sent.list"] {
+        assert_eq!(params(&daemon, list)["idSuffix"], "5FAW");
+    }
 }
 
 #[test]

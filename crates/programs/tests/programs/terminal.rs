@@ -79,6 +79,7 @@ fn daemon() -> FakeDaemon {
             "person": "bob", "label": "desk", "role": "admin", "online": true, "addedAt": 1_767_225_600_000_u64}]}),
         ),
         "team.remove" => Step::Result(json!({"machine": MACHINE, "self": true})),
+        "device.list" => Step::Result(json!({"devices": []})),
         "team.join" => Step::Result(
             json!({"team": MACHINE, "device": MACHINE, "person": "bob", "label": params["label"],
             "role": "member"}),

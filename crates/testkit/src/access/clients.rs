@@ -6,7 +6,7 @@ use messaging_daemon_engine::{
 use serde_json::{Value, json};
 
 use super::AccessSim;
-use super::endpoint::{ALICE, CLEO, DESK, DEVICES, Endpoint};
+use super::endpoint::{ALICE, CLEO, DESK, DEVICES, Endpoint, LAPTOP};
 use super::oracle::Limit;
 use crate::markers;
 use crate::network::SimLinkLatency;
@@ -43,6 +43,14 @@ impl AccessSim {
                 self.must(owner, "team.claim", json!({}));
             }
             self.advance(SETTLE);
+        }
+
+        // Cleo has added both of Bob's devices.
+        for device in 0..DEVICES.len() {
+            for bobs in [DESK, LAPTOP] {
+                let params = json!({"device": self.device_id(bobs)});
+                self.must(Endpoint::Person(device), "device.confirm", params);
+            }
         }
 
         self.advance(ANNOUNCE);

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 const ROUND: u64 = 10_000;
 
 impl SimScenario {
-    /// Sets a device's missing grants and lists its pending requests.
+    /// Sets a device's missing grants and lists its pending requests and new devices.
     pub(super) fn update_consent(&mut self, device: usize) {
         let delay = self.rng.tail(ROUND, 2 * ROUND);
         self.schedule(delay, ScheduledSimStep::Consent(device));
@@ -28,6 +28,16 @@ impl SimScenario {
             self.request(client, "grant.set", open, asked);
         }
         self.request(client, "request.list", json!({}), SimRequestPurpose::Requests(device));
+        self.request(client, "agents.attention", json!({}), SimRequestPurpose::Unconfirmed(device));
+    }
+
+    /// Confirms the devices that wait. In this scenario, each belongs to the person whose name it has.
+    pub(super) fn confirm_devices(&mut self, device: usize, attention: &Value) {
+        let Some(client) = self.devices.get(device).and_then(|held| held.client) else { return };
+        for new in attention["unconfirmed"].as_array().into_iter().flatten() {
+            let params = json!({ "device": new["device"] });
+            self.request(client, "device.confirm", params, SimRequestPurpose::Answered);
+        }
     }
 
     pub(super) fn record_allowed_person(&mut self, device: usize, person: String) {
@@ -41,6 +51,11 @@ impl SimScenario {
     pub(super) fn requests_listed(&mut self, device: usize, result: &Value) {
         let Some(client) = self.devices.get(device).and_then(|held| held.client) else { return };
         let requests = result["requests"].as_array().cloned().unwrap_or_default();
+        for request in
+            requests.iter().filter(|request| request["hold"]["cause"] == "other_conversation")
+        {
+            self.ledger.record_waiting(device, request["id"].as_str().unwrap_or_default());
+        }
         let all = self.rng.chance(30);
         for request in requests.iter().take(if all { 1 } else { requests.len() }) {
             let Some(id) = request["id"].as_str().and_then(|id| Ulid::parse(id).ok()) else {

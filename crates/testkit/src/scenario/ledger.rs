@@ -197,6 +197,11 @@ impl SimSendLedger {
         }
     }
 
+    /// Records that an unread item has returned to its person, whose next yes shows it to another session.
+    pub(super) fn record_waiting(&mut self, device: usize, id: &str) {
+        self.shown.remove(&(device, id.to_owned()));
+    }
+
     pub(super) fn may_take(&mut self, id: &str) {
         self.may_take.insert(id.to_owned());
     }

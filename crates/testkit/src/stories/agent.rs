@@ -89,6 +89,9 @@ impl Story {
         let is_answer =
             !matches!(style, AnswerStyle::NewTask | AnswerStyle::Chat | AnswerStyle::ToMailbox);
         let expected = self.expected_outcome(is_answer.then_some(number));
+        // The manual does not say whether a report that nobody can receive any more ends its task.
+        self.oracle.messages[number].may_be_gone |=
+            is_answer && is_task && self.oracle.removed.contains(&Author::Ada);
         let Some(mail) = self.send_to_ada(params, expected) else { return };
         self.oracle.messages[number].is_answered |= is_answer;
         if is_answer && !is_task {

@@ -40,6 +40,8 @@ pub(super) struct Message {
     pub(super) is_read: bool,
     /// Whether the window was reopened after the agent had read it. The manual does not say if it is unread then.
     pub(super) is_reopened: bool,
+    /// Whether a conversation waited for it when it arrived.
+    pub(super) was_awaited: bool,
     /// Whether a restore found it unguarded. It is so again after a yes, if its author is still trusted.
     was_unguarded: bool,
     pub(super) was_allowed: bool,
@@ -159,6 +161,7 @@ impl Oracle {
             is_announced: false,
             is_read: false,
             is_reopened: false,
+            was_awaited: matches!(reason, Reason::Awaited(_)) && access >= Access::Guarded,
             was_unguarded: false,
             was_allowed: false,
             is_answered: false,
@@ -303,7 +306,8 @@ impl Oracle {
         self.grant = grant;
         // The manual does not say whether an answer for another conversation keeps waiting under these.
         for message in &mut self.messages {
-            if matches!((grant, message.reason), (Grant::Open | Grant::Trust, Reason::Awaited(_)))
+            if matches!(grant, Grant::Open | Grant::Trust)
+                && message.was_awaited
                 && message.access == Access::WaitsForBob
             {
                 message.access = Access::Guarded;
@@ -345,6 +349,9 @@ impl Oracle {
             }
         }
         self.send_grants.retain(|_| downtime != Downtime::Restore);
+        if downtime == Downtime::Restore && matches!(self.grant, Grant::Open | Grant::Trust) {
+            self.grant = Grant::Request;
+        }
 
         for message in &mut self.messages {
             message.may_be_gone |= downtime == Downtime::Week;

@@ -136,19 +136,33 @@ fn leaving_goes_to_everybody_and_deletes_the_channel_on_every_own_machine() {
 }
 
 #[test]
-fn removing_goes_to_everybody_and_deletes_the_channel_where_the_removed_are() {
+fn removing_goes_to_everybody_and_leaves_the_removed_their_messages() {
     let mut engines = engines();
     found(&mut engines, BOB, "ops", &["alice", "carol"]);
     say(&mut engines, CAROL, OPS, "hello").unwrap();
     change(&mut engines, BOB, "channel.remove", "ops", &["carol"]).unwrap();
     let said = said(&engines, BOB);
     assert_eq!(labels(&said[said.len() - 4..]), ["laptop", "pad", "pc", "phone"]);
-    assert_eq!(room(&mut engines, CAROL, OPS), Value::Null);
-    assert_eq!(engines.count(CAROL, "SELECT count(*) FROM lines"), 0);
     for at in [ALICE, ALICE_PAD, BOB, BOB_PHONE] {
         assert_eq!(persons(&mut engines, at, "ops"), json!(["bob", "alice"]));
         assert_eq!(texts(&mut engines, at, OPS).last().unwrap(), "bob removed carol");
     }
+
+    say(&mut engines, BOB, OPS, "later").unwrap();
+    assert_eq!(say(&mut engines, CAROL, OPS, "again").unwrap_err(), "forbidden");
+    engines.advance(120_000);
+    assert_eq!(texts(&mut engines, CAROL, OPS)[1..], ["hello", "bob removed carol"]);
+
+    change(&mut engines, BOB, "channel.invite", "ops", &["carol"]).unwrap();
+    say(&mut engines, CAROL, OPS, "back").unwrap();
+    assert_eq!(
+        texts(&mut engines, CAROL, OPS)[1..],
+        ["hello", "bob removed carol", "bob added carol", "back"]
+    );
+
+    change(&mut engines, BOB, "channel.remove", "ops", &["carol"]).unwrap();
+    engines.call(CAROL, CONN, "channel.leave", json!({"name": "ops"})).unwrap();
+    assert_eq!(engines.count(CAROL, "SELECT count(*) FROM lines"), 0);
 }
 
 #[test]

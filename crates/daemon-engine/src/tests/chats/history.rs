@@ -444,8 +444,8 @@ fn copies_age_from_their_date_and_return_only_under_a_longer_limit() {
     assert_eq!(page(&mut engines, LAPTOP, json!({}))["deleted"], json!({"count": 1, "unread": 0}));
     assert_eq!(texts(&mut engines, DESK, "dm:bob"), ["old"]);
 
-    // A longer limit fetches the message again, and so does a default limit that has not warned yet.
-    engines.configure(LAPTOP, |config| config.retention.chats = ChatRetention::Unset(3));
+    // A longer limit fetches the message again.
+    engines.configure(LAPTOP, |config| config.retention.chats = ChatRetention::Days(30));
     engines.advance(10_000);
     reconnect(&mut engines, LAPTOP);
     assert_eq!(shown(&mut engines, LAPTOP), ["old<desk"]);
@@ -510,7 +510,7 @@ fn pages_from_the_first_unread_message_show_each_once() {
 }
 
 #[test]
-fn copies_past_the_size_limit_evict_only_their_sources_copies() {
+fn copies_have_no_size_limit() {
     let mut engines = linked_team();
     link(&mut engines, LAPTOP, TABLET);
     for (at, text) in [(LAPTOP, "original"), (TABLET, "kept"), (DESK, "large")] {
@@ -521,7 +521,7 @@ fn copies_past_the_size_limit_evict_only_their_sources_copies() {
     start(&mut engines, LAPTOP, store);
 
     say(&mut engines, DESK, "new");
-    assert_eq!(shown(&mut engines, LAPTOP), ["original", "kept<tablet", "new<desk"]);
+    assert_eq!(shown(&mut engines, LAPTOP), ["original", "kept<tablet", "large<desk", "new<desk"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Tests that mail exchanged with other people lasts as long as chats.
+//! Tests that mail lasts as long as chats.
 //! Spec: §8.5
 
 use serde_json::{Value, json};
@@ -37,14 +37,14 @@ fn after_days(engines: &mut DaemonEngineFixture, days: u64) -> [i64; 2] {
 }
 
 #[test]
-fn other_peoples_mail_follows_the_chats_unless_the_owner_set_a_limit() {
+fn all_mail_follows_the_chats_unless_the_owner_set_a_limit() {
     for (retention, expected) in [
-        (json!({"transcriptDays": 0}), [[2, 2], [1, 2], [1, 1], [1, 1]]),
-        (json!({"transcriptDays": 60}), [[2, 2], [1, 2], [1, 1], [0, 0]]),
+        (json!({}), [[2, 2], [2, 2], [2, 2], [2, 2]]),
+        (json!({"transcriptDays": 60}), [[2, 2], [2, 2], [2, 2], [0, 0]]),
         (json!({"transcriptDays": 1}), [[2, 2], [0, 2], [0, 0], [0, 0]]),
-        (json!({"transcriptDays": 0, "readDays": 14}), [[2, 2], [0, 2], [0, 1], [0, 1]]),
-        (json!({"transcriptDays": 0, "sentDays": 30}), [[2, 2], [1, 2], [1, 0], [1, 0]]),
-        (json!({"transcriptDays": 0, "taskDays": 365}), [[2, 2], [1, 2], [1, 1], [1, 1]]),
+        (json!({"readDays": 14}), [[2, 2], [0, 2], [0, 2], [0, 2]]),
+        (json!({"sentDays": 30}), [[2, 2], [2, 2], [2, 0], [2, 0]]),
+        (json!({"taskDays": 365}), [[2, 2], [2, 2], [2, 2], [2, 2]]),
     ] {
         let (mut engines, ..) = with_read_mail(json!({"retention": retention}));
         assert_eq!(
@@ -52,7 +52,6 @@ fn other_peoples_mail_follows_the_chats_unless_the_owner_set_a_limit() {
             expected,
             "{retention}"
         );
-        assert_eq!(engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"), 0);
     }
 }
 
@@ -83,42 +82,25 @@ fn a_reply_to_kept_mail_no_longer_skips_approval() {
 }
 
 #[test]
-fn kept_mail_counts_towards_the_size_limit_of_chats() {
-    for (mebibytes, expected) in [(110, ([1, 1], 0)), (120, ([1, 1], 1)), (129, ([0, 1], 1))] {
-        let (mut engines, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
+fn a_colleague_whose_kept_mail_fills_their_limit_is_refused_and_nothing_is_deleted() {
+    for (mebibytes, alerts, stage) in
+        [(110, 0, "delivered"), (120, 1, "delivered"), (129, 1, "rejected rate_limited")]
+    {
+        let (mut engines, web, _) = with_read_mail(json!({}));
         after_days(&mut engines, 16);
         let store = engines.kill(0);
-        store
-            .write(|tx| {
-                tx.execute("UPDATE kept_mail SET bytes = ?1, at = at - 1", [mebibytes << 20])
-            })
-            .unwrap();
+        store.write(|tx| tx.execute("UPDATE kept_mail SET bytes = ?1", [mebibytes << 20])).unwrap();
         engines.start(0, store);
 
-        let left = after_days(&mut engines, 16);
+        assert_eq!(after_days(&mut engines, 16), [2, 2]);
         assert_eq!(
-            (left, engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_chat_size_bob'")),
-            expected
-        );
-    }
-}
-
-#[test]
-fn an_upgraded_home_is_told_once() {
-    let (mut engines, ..) = with_read_mail(json!({"retention": {"transcriptDays": 0}}));
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("db");
-    let store = engines.kill(0);
-    store.write(|tx| tx.execute("UPDATE kv SET value = '10' WHERE key = 'schema'", ())).unwrap();
-    store.copy_to(&path).unwrap();
-    engines.start(0, messaging_store::SqlStore::open(&path, &crate::store::LAYOUT, &[]).unwrap());
-
-    for (days, alerts) in [(16, 1), (31, 0)] {
-        after_days(&mut engines, days);
-        assert_eq!(
-            engines.count(0, "SELECT count(*) FROM notices WHERE id = 'a_mail_kept'"),
+            engines.count(0, "SELECT count(*) FROM notices WHERE id GLOB 'a_chat_*'"),
             alerts
         );
+        engines.session(0, "new", json!({}));
+        engines.advance(5_000);
+        let id = engines.send(&web, "alice/new", "one more");
+        assert_eq!(engines.stage(&web, &id), stage);
     }
 }
 

@@ -28,7 +28,7 @@ fn crossed(members: &[&str], alices_method: &str) -> DaemonEngineFixture {
 
 fn everyone_writes(engines: &mut DaemonEngineFixture) {
     for at in 0..4 {
-        if !room(engines, at, "channel:ops").is_null() {
+        if room(engines, at, "channel:ops")["persons"].get(0).is_some() {
             say(engines, at, "channel:ops", "hello").unwrap();
             engines.advance(1_000);
         }

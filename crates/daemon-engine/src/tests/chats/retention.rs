@@ -27,33 +27,27 @@ fn after_days(engines: &mut DaemonEngineFixture, days: u64) -> (i64, i64) {
 }
 
 #[test]
-fn default_limit_deletes_nothing_until_seven_days_after_its_alert() {
-    for (absence, running) in [
-        (1, ChatRetention::Unset(30)),
-        (100, ChatRetention::Unset(30)),
-        (1, ChatRetention::Days(30)),
-    ] {
-        let mut engines = with_unread_message(running);
-        engines.daemons[0].config.retention.chats = ChatRetention::Unset(30);
-        assert_eq!(
-            [22, absence, 6, 1].map(|days| after_days(&mut engines, days)),
-            [(1, 0), (1, 1), (1, 1), (0, 1)]
-        );
-        let page = engines
-            .call(0, CONN, "conv.read", json!({"conversation": "dm:bob", "copies": true}))
-            .unwrap();
-        assert_eq!(page["deleted"], json!({"count": 1, "unread": 1}));
-        let list = engines.call(0, CONN, "conv.list", json!({"copies": true})).unwrap();
-        assert_eq!(list["conversations"][0]["conversation"], "dm:bob");
-    }
+fn nothing_is_deleted_by_age_until_the_person_sets_a_limit() {
+    let mut engines = with_unread_message(crate::config::DaemonConfig::default().retention.chats);
+    assert_eq!([31, 400].map(|days| after_days(&mut engines, days)), [(1, 0), (1, 0)]);
+
+    engines.configure(0, |config| config.retention.chats = ChatRetention::Days(30));
+    engines.admin(0);
+    assert_eq!(after_days(&mut engines, 1), (0, 0));
+    let page = engines
+        .call(0, CONN, "conv.read", json!({"conversation": "dm:bob", "copies": true}))
+        .unwrap();
+    assert_eq!(page["deleted"], json!({"count": 1, "unread": 1}));
+    let list = engines.call(0, CONN, "conv.list", json!({"copies": true})).unwrap();
+    assert_eq!(list["conversations"][0]["conversation"], "dm:bob");
 }
 
 #[test]
 fn longer_of_the_running_and_the_stored_limit_applies() {
-    use ChatRetention::{Days, Unlimited, Unset};
+    use ChatRetention::{Days, Unlimited};
 
     for (running, stored, kept) in [
-        (Unset(30), Unlimited, 1),
+        (Days(30), Unlimited, 1),
         (Days(3), Days(60), 1),
         (Days(60), Days(3), 1),
         (Unlimited, Days(3), 1),
@@ -68,16 +62,20 @@ fn longer_of_the_running_and_the_stored_limit_applies() {
 }
 
 #[test]
-fn size_limit_alerts_before_deleting() {
+fn size_limit_alerts_and_then_refuses_until_there_is_room() {
     let mut engines = with_unread_message(ChatRetention::Unlimited);
-    for (mebibytes, expected) in [(110, (2, 0)), (120, (3, 1)), (128, (3, 1))] {
+    // The sender repeats the refused message once there is room.
+    for (mebibytes, expected) in [(110, (2, 0)), (120, (3, 1)), (128, (3, 2)), (1, (5, 0))] {
         let store = engines.kill(0);
         store
             .write(|tx| tx.execute("UPDATE lines SET bytes = ?1 WHERE seq = 1", [mebibytes << 20]))
             .unwrap();
         store
             .write(|tx| {
-                tx.execute("UPDATE kv SET value = ?1 WHERE key = 'chat.seq'", [mebibytes * 61 - 1])
+                tx.execute(
+                    "UPDATE kv SET value = (value / 61 + 2) * 61 - 1 WHERE key = 'chat.seq'",
+                    (),
+                )
             })
             .unwrap();
         engines.start(0, store);

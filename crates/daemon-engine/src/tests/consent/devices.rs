@@ -14,6 +14,8 @@ use super::super::fixture::{CONN, DaemonEngineFixture};
 use super::super::forge::{mail, message, personal};
 use super::super::roster::entry;
 use super::{ConsentFixture, remove};
+use crate::tests::approvals::PERSON;
+use crate::tests::approvers::connect_person;
 
 /// Bob has three devices.
 const BOBS: [(&str, &str); 4] =
@@ -148,7 +150,7 @@ fn device_offline_during_a_removal_converges_to_the_same_grants() {
 }
 
 #[test]
-fn a_new_device_is_sent_everything() {
+fn a_new_device_is_sent_everything_once_it_is_confirmed() {
     let mut fixture = ConsentFixture::of(&[("alice", "laptop"), ("bob", "desk")]);
     fixture.set_grant("alice", json!({"chat": "muted"}));
     let ticket = fixture.engines.call(0, CONN, "team.invite", json!({"person": "bob"})).unwrap();
@@ -157,12 +159,21 @@ fn a_new_device_is_sent_everything() {
     let join = json!({"ticket": ticket["ticket"], "label": "phone"});
     fixture.engines.call(phone, CONN, "team.join", join).unwrap();
     fixture.engines.advance(5_000);
+    assert_eq!(said(&mut fixture, phone), json!([]));
+
+    for (at, other) in [(phone, DESK), (DESK, phone)] {
+        connect_person(&mut fixture.engines, at);
+        let device = json!({"device": fixture.engines.machine(other)});
+        fixture.engines.call(at, PERSON, "device.confirm", device).unwrap();
+    }
+    fixture.engines.advance(10_000);
     assert_eq!(said(&mut fixture, phone), said(&mut fixture, DESK));
     let snapshots = fixture.engines.relay.sent_by(DESK).into_iter().filter(|env| {
         super::super::relay::device(env, "to") == fixture.engines.machine(phone)
             && fixture.engines.opened(phone, env)["conv"]["what"] == "snapshot"
     });
-    assert_eq!(snapshots.count(), 1);
+    // One follows the yes here, and one the news of the yes there.
+    assert_eq!(snapshots.count(), 2);
 }
 
 #[test]

@@ -347,19 +347,20 @@ fn a_name_that_an_agent_chose_is_in_presence_only_if_every_reader_is_trusted() {
 fn the_persons_other_devices_list_a_session_that_an_agent_named() {
     let mut fixture = ConsentFixture::of(&[("alice", "desk"), ("bob", "desk"), ("bob", "laptop")]);
     fixture.open_terminal_and_window();
-    let is_listed_on_laptop = |fixture: &mut ConsentFixture| {
+    let state_on_laptop = |fixture: &mut ConsentFixture| {
         fixture.engines.advance(61_000);
         let contacts = fixture.engines.call(2, CONN, "contacts.list", json!({})).unwrap();
-        contacts.to_string().contains("bob/hunter2@desk")
+        let mut entries = contacts["entries"].as_array().unwrap().iter();
+        entries.find(|entry| entry["address"] == "bob/hunter2@desk").unwrap()["state"].clone()
     };
     let command = TestSessionHandle { daemon: 1, conn: COMMAND, key: "k".repeat(32) };
     let session = json!({"agent": "script", "name": "hunter2"});
     fixture.engines.ask(&command, "session.register", session).unwrap();
-    assert!(is_listed_on_laptop(&mut fixture));
+    assert_eq!(state_on_laptop(&mut fixture), "idle");
     assert_eq!(fixture.engines.tables_with(0, "hunter2"), [""; 0]);
 
-    fixture.engines.ask(&command, "session.unregister", json!({})).unwrap();
-    assert!(!is_listed_on_laptop(&mut fixture));
+    fixture.engines.ask(&command, "session.update", json!({"state": "busy"})).unwrap();
+    assert_eq!(state_on_laptop(&mut fixture), "busy");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A snapshot's unsent mail and tasks wait for the person.
+//! A snapshot's permissions, unsent mail and tasks wait for the person.
 //! Spec: §8.2 "Backups"
 
 use serde_json::json;
@@ -32,4 +32,41 @@ fn unsent_mail_in_a_snapshot_leaves_only_if_the_person_releases_it() {
             assert!(!notices.to_string().contains("--restored"));
         }
     }
+}
+
+#[test]
+fn a_snapshots_permissions_wait_in_review_and_its_restrictions_stay() {
+    for (levels, stage, in_review) in [
+        (json!({"ask": "open", "trust": true}), "held", 1),
+        (json!({"ask": "open"}), "held", 1),
+        (json!({"ask": "open", "chat": "blocked"}), "rejected refused", 1),
+        (json!({"ask": "no"}), "rejected refused", 0),
+    ] {
+        let mut fixture = ConsentFixture::new();
+        fixture.set_grant("alice", levels.clone());
+        fixture.engines.restore(1);
+        fixture.restart(1);
+
+        let id = fixture.writes("Deploy.");
+        assert_eq!(fixture.stage(&id), stage, "{levels}");
+        assert_eq!(fixture.grants(1)["review"].as_array().unwrap().len(), in_review, "{levels}");
+    }
+}
+
+#[test]
+fn a_block_that_the_snapshot_lacks_returns_from_another_device_and_trust_does_not() {
+    let names = [("alice", "laptop"), ("bob", "desk"), ("bob", "pad"), ("carol", "pc")];
+    let mut fixture = ConsentFixture::of(&names);
+    fixture.set_grant("alice", json!({"chat": "blocked"}));
+    let store = fixture.engines.kill(1);
+    store.write(|tx| tx.execute("DELETE FROM grants", ())).unwrap();
+    fixture.engines.start(1, store);
+    fixture.restart(1);
+    fixture.set_grant("carol", json!({"ask": "open", "trust": true}));
+
+    fixture.engines.restore(1);
+    fixture.restart(1);
+    fixture.engines.advance(10_000);
+    let grants = fixture.grants(1)["grants"].take();
+    assert_eq!((&grants[0]["chat"], grants.get(1)), (&json!("blocked"), None));
 }

@@ -78,7 +78,9 @@ fn a_lapsed_sign_in_and_a_failing_relay_are_named_until_they_end() {
                 "relay_failing" => {
                     directory.refuses.resize(100 * usize::from(is_on), ("send", Code::Internal))
                 }
-                _ => directory.engine.machine_mut().limit_sign_in_age(is_on.then_some(0)),
+                _ => directory.engine.machine_mut().limit_sign_in_age(
+                    is_on.then_some(messaging_relay_engine::SignInLimit::default()),
+                ),
             }
             engines.cut(ALICE);
             engines.advance(10_000);

@@ -319,17 +319,11 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
     let (mut pair, ended) = TaskFixture::asked();
     let open = pair.ask("open");
     pair.say(&ended, "COMPLETED");
-    // Another person's task lasts as long as chats, whose default limit warns for a week.
-    for days in [31, 7] {
-        for at in [0, 1] {
-            assert_eq!(pair.engines.count(at, "SELECT count(*) FROM tasks"), 2);
-        }
-        pair.engines.skip(days * DAY);
-        pair.engines.advance(7 * 3_600_000);
-    }
-    for at in [0, 1] {
-        assert_eq!(pair.engines.count(at, "SELECT count(*) FROM tasks"), 1);
-    }
+    // Only the first device has a period for tasks.
+    pair.engines.configure(0, |config| config.retention.keeps_tasks = false);
+    pair.engines.skip(31 * DAY);
+    pair.engines.advance(7 * 3_600_000);
+    assert_eq!([0, 1].map(|at| pair.engines.count(at, "SELECT count(*) FROM tasks")), [1, 2]);
     let left = format!("SELECT count(*) FROM tasks WHERE id = '{}'", open.task);
     assert_eq!(pair.engines.count(0, &left), 1);
 }

@@ -113,14 +113,16 @@ fn an_outsiders_handle_never_takes_an_agents_name() {
     let mut namesake = alice.agent("bob");
     alice.ok(&["send", "billing", "secret 1"]);
     wait_for_output(&alice, &["log", "billing"], "secret 1");
+    assert_eq!(alice.fails(&["send", "bob", "Hello."]).1, "ambiguous_address");
     let mut terminal =
-        PtyProcess::start(command(alice.home(), &["send", "bob", "Hello."]), 200, 50).unwrap();
+        PtyProcess::start(command(alice.home(), &["send", "person:bob", "Hello."]), 200, 50)
+            .unwrap();
     terminal.wait_for_text("sent to bob@example.org").unwrap();
     arrives(&bob, "alice", "Hello.");
 
     fixture.directory.relay.stop().unwrap();
     alice.ok(&["send", "billing", "secret 2"]);
-    alice.ok(&["send", "bob", "Later."]);
+    assert_eq!(alice.fails(&["send", "bob", "Later."]).1, "ambiguous_address");
     assert_eq!(billing.texts(), ["secret 1", "secret 2"]);
     assert!(namesake.texts().is_empty());
     assert!(!alice.ok(&["chat", outside]).contains("secret"));

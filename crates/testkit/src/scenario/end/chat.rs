@@ -159,11 +159,14 @@ impl SimScenario {
         let mut known: BTreeMap<String, (String, String)> = BTreeMap::new();
         for device in machines.values().flatten().copied() {
             let Some(rows) = self.rows(device) else { continue };
-            let channels =
-                rows.rows("SELECT id, name, creator, persons FROM channels", (), |row| {
+            let channels = rows.rows(
+                "SELECT id, name, creator, persons FROM channels WHERE persons <> '[]'",
+                (),
+                |row| {
                     let names = (row.get::<_, String>(1)?, row.get::<_, String>(2)?);
                     Ok((row.get::<_, String>(0)?, names, row.get::<_, String>(3)?))
-                });
+                },
+            );
             let left: BTreeSet<String> =
                 texts(&rows, "SELECT id FROM channels_left").into_iter().collect();
             for (id, names, persons) in channels.unwrap_or_default() {
@@ -299,7 +302,10 @@ impl SimScenario {
         for (person, devices) in machines {
             for device in devices {
                 let Some(rows) = self.rows(*device) else { continue };
-                let held = texts(&rows, "SELECT persons FROM channels WHERE name = 'calm'");
+                let held = texts(
+                    &rows,
+                    "SELECT persons FROM channels WHERE name = 'calm' AND persons <> '[]'",
+                );
                 let held: Vec<Value> =
                     held.iter().filter_map(|text| serde_json::from_str(text).ok()).collect();
                 let held: Vec<BTreeSet<String>> = held

@@ -240,11 +240,16 @@ impl SimScenario {
         for message in follow_ups {
             let SimSendOutcome::Promised(id) = &message.fate else { continue };
             let stage = self.rows(from).and_then(|rows| sent_row(&rows, id)).map(|sent| sent.stage);
-            let is_unread = matches!(stage.as_deref(), Some("delivered" | "held"));
             let arrived = stage.is_some_and(|stage| (2..=6).contains(&rank(&stage)));
             let holds = times.contains_key(message.token.as_str());
-            // A colleague's unread follow-up waits for the person, outside the record, once they lose the right to ask.
-            if is_unread && !holds && self.devices[from].person != self.devices[to].person {
+            // An unread follow-up leaves the record when its sender loses the right to ask. It is then withheld, and
+            // refused once the task has ended.
+            let sql =
+                "SELECT 1 FROM inbox WHERE id = ?1 AND (withheld IS NOT NULL OR reported = 3)";
+            let was_taken_away = |rows: StoreReader<'_>| {
+                rows.row(sql, params![id.as_str()], |_| Ok(())).is_ok_and(|row| row.is_some())
+            };
+            if !holds && self.rows(to).is_some_and(was_taken_away) {
                 continue;
             }
             // Receipts expire no later than the envelopes that they refer to.

@@ -171,3 +171,20 @@ fn a_workers_result_lists_its_held_message_and_the_answer_goes_to_the_person() {
     let mailbox = json!({"agent": "cli", "conversation": "agent:alice/api"});
     assert!(fixture.as_bob("agents.read", mailbox).unwrap().to_string().contains("Thanks."));
 }
+
+#[test]
+fn a_follow_up_leaves_its_tasks_record_while_it_is_withheld() {
+    let mut fixture = ConsentFixture::holding();
+    let task = fixture.hand_over_task();
+    fixture.set_grant("alice", json!({"ask": "open"}));
+    let follow_up = fixture.alice_asks(json!({"taskId": task, "metadata": {}}));
+    let is_in_record = |fixture: &mut ConsentFixture| {
+        let record = fixture.as_agent("task.get", json!({"taskId": task})).unwrap();
+        record["task"]["history"].to_string().contains("Which port?")
+    };
+
+    fixture.set_grant("alice", json!({}));
+    assert!(!is_in_record(&mut fixture));
+    fixture.allow(&follow_up).unwrap();
+    assert!(is_in_record(&mut fixture));
+}

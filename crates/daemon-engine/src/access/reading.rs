@@ -142,6 +142,10 @@ impl AccessRules<'_> {
             class if is_elsewhere && (class.is_none() || item.state.approved.is_some()) => {
                 ItemRights::Withheld(HoldCause::OtherConversation)
             }
+            // An open permission would let the answer wake a conversation that did not ask for it.
+            Some(ConsentClass::Guarded) if is_elsewhere && item.state.is_awaited => {
+                ItemRights::Withheld(HoldCause::OtherConversation)
+            }
             None => ItemRights::Withheld(HoldCause::LostRight),
             Some(class) => ItemRights::Readable {
                 loses_trust: class == ConsentClass::Guarded && item.consent != Some(class),

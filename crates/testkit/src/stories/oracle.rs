@@ -338,6 +338,14 @@ impl Oracle {
         self.lower(|message| !message.is_read || message.needs_answer());
         for message in &mut self.messages {
             message.is_reopened = message.is_read && message.needs_answer();
+            // The manual does not say whether a blocked person's answer outlasts its window, nor whether an open
+            // permission shows an answer to another conversation. It must not wake that one.
+            message.may_be_gone |= message.was_awaited
+                && (self.grant == Grant::Block
+                    || (self.grant != Grant::Trust
+                        && message.access == Access::Guarded
+                        && message.yes.is_none()
+                        && message.reason != Reason::Awaited(conversation)));
         }
     }
 

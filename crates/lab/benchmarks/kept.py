@@ -68,7 +68,8 @@ def is_indexed(person: Person) -> bool:
     with contextlib.closing(sqlite3.connect(person.home / ".messaging/messaging.db")) as database:
         last = "SELECT rowid FROM {} ORDER BY rowid DESC LIMIT 1"
         return all(
-            database.execute(last.format(table)).fetchall() == database.execute(last.format(f"{table}_found_docsize")).fetchall()
+            database.execute(last.format(table)).fetchall()
+            == database.execute(last.format(f"{table}_found_docsize")).fetchall()
             for table in ("inbox", "sent_text")
         )
 

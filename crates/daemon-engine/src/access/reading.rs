@@ -142,9 +142,14 @@ impl AccessRules<'_> {
             class if is_elsewhere && (class.is_none() || item.state.approved.is_some()) => {
                 ItemRights::Withheld(HoldCause::OtherConversation)
             }
-            // An open permission would let the answer wake a conversation that did not ask for it.
-            Some(ConsentClass::Guarded) if is_elsewhere && item.state.is_awaited => {
-                ItemRights::Withheld(HoldCause::OtherConversation)
+            // An open permission would let the answer wake a conversation that did not ask for it, or whose request the
+            // person has denied.
+            Some(ConsentClass::Guarded) if item.state.is_awaited && exception.is_none() => {
+                ItemRights::Withheld(if is_elsewhere {
+                    HoldCause::OtherConversation
+                } else {
+                    HoldCause::LostRight
+                })
             }
             None => ItemRights::Withheld(HoldCause::LostRight),
             Some(class) => ItemRights::Readable {

@@ -63,7 +63,7 @@ def test_a_project_needs_an_approval_of_its_server_and_of_its_present_hooks(lab)
     (agent,) = install(lab.bob, Qwen, flags=None)
     agent.setup("--project")
     variables = lab.bob.work / ".env"
-    variables.write_text("# A comment\nexport A=1 # one\nB = \"two # words\"\nC=\n")
+    variables.write_text('# A comment\nexport A=1 # one\nB = "two # words"\nC=\n')
     run(agent, "mcp", "approve", "messaging")
     assert "approval of the project's hooks" in advice(agent) and not gets_mail(agent)
 

@@ -283,7 +283,12 @@ impl Oracle {
                 && reply.yes.is_none()
                 && reply.follows.is_some_and(|request| self.messages[request].is_denied)
             {
-                self.messages[other].reason = Reason::None;
+                let reply = &mut self.messages[other];
+                reply.reason = Reason::None;
+                // An open permission may show it or not, but it must no longer wake the agent.
+                reply.may_be_gone |= reply.was_awaited
+                    && reply.access == Access::Guarded
+                    && matches!(self.grant, Grant::Open | Grant::Trust);
             }
         }
         self.messages[number].yes = None;
@@ -342,8 +347,7 @@ impl Oracle {
             // permission shows an answer to another conversation. It must not wake that one.
             message.may_be_gone |= message.was_awaited
                 && (self.grant == Grant::Block
-                    || (self.grant != Grant::Trust
-                        && message.access == Access::Guarded
+                    || (message.access == Access::Guarded
                         && message.yes.is_none()
                         && message.reason != Reason::Awaited(conversation)));
         }

@@ -3,7 +3,6 @@
 
 mod encoding;
 mod plain_text;
-mod wide_text;
 
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Read};
@@ -12,6 +11,7 @@ use std::path::{Path, PathBuf};
 use messaging_client::files::{Outgoing, Source};
 use messaging_core::code::Code;
 use messaging_core::file::{FILES_PER_LINE, StoredFile};
+use messaging_core::input::{self, NotText};
 use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
 use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy, FILE_BYTES};
 use messaging_harness::caller::ProcessCallerKind;
@@ -181,7 +181,8 @@ pub(crate) async fn read_text_file(
         CliError::new(Code::TooLarge, format!("the text has more than {most} bytes"))
             .with_remedy("shorten it.")
     };
-    let bytes = if path == Path::new("-") {
+    let is_piped = path == Path::new("-");
+    let bytes = if is_piped {
         read_stdin_bytes(context, TextPurpose::AgentMessage).await
     } else {
         open_attachment(path, attachment_policy(context)?.as_ref()).and_then(|file| {
@@ -194,9 +195,15 @@ pub(crate) async fn read_text_file(
     let bytes = bytes
         .map_err(|fault| if fault.code == Code::TooLarge { too_long_error() } else { fault })?;
 
-    let text = encoding::decode_strict(&bytes)
-        .or(Err(CliError::usage("the text is not in UTF-8 or UTF-16", encoding::CONVERT)))?;
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
+    let text = if is_piped {
+        decode_stdin(context, &bytes)?
+    } else {
+        input::text(&bytes).map(String::from).map_err(|NotText { line }| {
+            let message = format!("the text is not in UTF-8 or UTF-16 (line {line})");
+            CliError::usage(message, encoding::CONVERT)
+        })?
+    };
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
     if text.len() > most { Err(too_long_error()) } else { Ok(text.trim_end().to_owned()) }
 }
 
@@ -206,21 +213,13 @@ pub(crate) async fn with_stdin(
     text: Option<String>,
     purpose: TextPurpose,
 ) -> Result<String, CliError> {
-    let repaired_text = encoding::decode_lossy(&read_stdin_bytes(context, purpose).await?)?;
-    let stdin_text =
-        check_text_length(plain_text::from_terminal_output(&repaired_text.text), purpose)?;
+    let output = decode_stdin(context, &read_stdin_bytes(context, purpose).await?)?;
+    let stdin_text = check_text_length(plain_text::from_terminal_output(&output), purpose)?;
     if stdin_text.trim().is_empty() {
         let error_message = "--stdin was given, and standard input is empty; nothing was sent";
         return Err(CliError::usage(error_message, "check the command before the pipe."));
     }
 
-    if let Some(line) = repaired_text.damaged_line {
-        context.print_note(&format!(
-            "Warning: standard input has bytes that are not UTF-8, first in line {line}. They \
-             became U+FFFD. To keep them, {}",
-            encoding::CONVERT
-        ));
-    }
     Ok(match text.filter(|text| text != "-") {
         Some(text) => format!("{text}\n\n{stdin_text}"),
         None => stdin_text,
@@ -228,7 +227,23 @@ pub(crate) async fn with_stdin(
 }
 
 async fn from_stdin(context: &CliContext, purpose: TextPurpose) -> Result<String, CliError> {
-    check_text_length(encoding::decode_strict(&read_stdin_bytes(context, purpose).await?)?, purpose)
+    let bytes = read_stdin_bytes(context, purpose).await?;
+    let text = decode_stdin(context, &bytes)?;
+    // UTF-8 is sent byte for byte, so it keeps its byte-order mark.
+    check_text_length(String::from_utf8(bytes).unwrap_or(text), purpose)
+}
+
+/// Decodes standard input, and warns if some of its bytes are invalid.
+fn decode_stdin(context: &CliContext, bytes: &[u8]) -> Result<String, CliError> {
+    let (text, damage) = encoding::decode(bytes)?;
+    if let Some(NotText { line }) = damage {
+        context.print_note(&format!(
+            "Warning: standard input has bytes that are not UTF-8, first in line {line}. They \
+             became U+FFFD. To keep them, {}",
+            encoding::CONVERT
+        ));
+    }
+    Ok(text)
 }
 
 async fn read_stdin_bytes(context: &CliContext, purpose: TextPurpose) -> Result<Vec<u8>, CliError> {

@@ -15,7 +15,6 @@ const PRINTED_CSI: &str = "^[[";
 /// From the start of a diff on, lines lose only colours and NULs. Otherwise a patch could hide code from its reviewer,
 /// behind a carriage return or inside an escape sequence.
 pub(super) fn from_terminal_output(output: &str) -> String {
-    let output = output.trim_start_matches('\u{feff}');
     // Without any line feed, these end the lines, as on an old Mac or after `find -print0`.
     let output = if output.contains('\n') {
         output.replace('\0', "")

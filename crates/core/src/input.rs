@@ -18,7 +18,7 @@ use crate::url::{dialled, is_loopback_url};
 
 pub use duration::{DAY, DurationError, SECOND, duration, duration_within, seconds};
 pub use pasted::{PasteError, pasted};
-pub use text::{NotText, text};
+pub use text::{NotText, has_byte_order_mark, lossy_text, text};
 
 /// Removes what copying adds around one value: white space, a byte-order mark, zero-width spaces, and one pair of quotes,
 /// backticks or angle brackets.

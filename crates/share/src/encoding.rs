@@ -11,32 +11,18 @@ const SAMPLE_BYTES: usize = 8000;
 /// How a file's bytes were understood.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileEncoding {
-    /// UTF-8 or UTF-16.
+    /// UTF-8, or UTF-16 with a byte-order mark.
     Unicode,
-    /// A guess, because other code pages look the same.
-    Latin1,
-    /// Another encoding, such as Shift JIS. Only the ASCII is reliable.
+    /// Another encoding, such as Latin-1 or Shift JIS. Only the ASCII is reliable.
     Unknown,
     /// The file has no text.
     Binary,
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> (Cow<'_, str>, FileEncoding) {
-    let has_nul = |bytes: &[u8]| bytes[..bytes.len().min(SAMPLE_BYTES)].contains(&0);
-    match input::text(bytes) {
-        Ok(text) if !has_nul(text.as_bytes()) => (text, FileEncoding::Unicode),
-        _ if has_nul(bytes) => ("".into(), FileEncoding::Binary),
-        _ if looks_like_latin1(bytes) => {
-            (bytes.iter().copied().map(char::from).collect(), FileEncoding::Latin1)
-        }
-        _ => (String::from_utf8_lossy(bytes), FileEncoding::Unknown),
+    let (text, error) = input::lossy_text(bytes);
+    if text.bytes().take(SAMPLE_BYTES).any(|byte| byte == 0) {
+        return ("".into(), FileEncoding::Binary);
     }
-}
-
-/// Whether the other bytes are a few printable characters between ASCII, as in western languages.
-fn looks_like_latin1(bytes: &[u8]) -> bool {
-    let mut runs = bytes.split(u8::is_ascii).filter(|run| !run.is_empty());
-    runs.all(|run| {
-        run.len() <= 3 && run.iter().all(|byte| *byte >= 0xa0) && str::from_utf8(run).is_err()
-    })
+    (text, if error.is_some() { FileEncoding::Unknown } else { FileEncoding::Unicode })
 }

@@ -231,6 +231,9 @@ impl Repository {
 }
 
 /// Reads UTF-8, and any other byte as Latin-1, so that different texts stay different.
+///
+/// `input::lossy_text` would turn all such bytes into U+FFFD. `why` would then take a change from `é` to `è` for
+/// formatting, and name the wrong author.
 #[must_use]
 pub fn decode_text(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());

@@ -285,8 +285,8 @@ impl FileSecretScanner {
     }
 
     fn scan(&mut self, bytes: &[u8]) -> Option<secrets::Kind> {
-        let is_utf16 = matches!(bytes, [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..]);
-        let is_text = || is_utf16 || !bytes.iter().take(8_000).any(|byte| *byte == 0);
+        let is_marked = messaging_core::input::has_byte_order_mark(bytes);
+        let is_text = || is_marked || !bytes.iter().take(8_000).any(|byte| *byte == 0);
         let scans_all_secrets = *self.finds_others.get_or_insert_with(is_text);
         let find = |bytes: &[u8]| {
             if self.own_keys.contains_key(bytes) {

@@ -13,7 +13,7 @@ use super::TlsError;
 /// The file size limit, which is larger than any certificate chain.
 const MOST_BYTES: u64 = 1 << 20;
 
-/// Reads a file as UTF-8 or UTF-16 text, without byte order marks, indentation or carriage returns.
+/// Reads a file as UTF-8 or UTF-16 text, without indentation or carriage returns.
 pub(super) fn read(path: &Path) -> Result<String, ErrorKind> {
     let mut bytes = Vec::new();
     let mut file = File::open(path).map_err(|error| error.kind())?.take(MOST_BYTES);
@@ -21,9 +21,8 @@ pub(super) fn read(path: &Path) -> Result<String, ErrorKind> {
     if file.limit() == 0 {
         return Err(ErrorKind::FileTooLarge);
     }
-    // PEM is ASCII. Dropping NUL and non-ASCII bytes also decodes UTF-16, in either byte order.
-    let text: String =
-        bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect();
+    // The parser skips the text around a block, which may be in any encoding, and refuses invalid bytes inside one.
+    let (text, _) = messaging_core::input::lossy_text(&bytes);
     // Files joined with `cat` have their END and BEGIN markers on one line if the first has no
     // final newline.
     let text = text.replace("-----BEGIN", "\n-----BEGIN");

@@ -1,49 +1,43 @@
-//! Text files as editors and shells save them: UTF-8 with or without a byte-order mark, or UTF-16.
+//! Decodes text as editors and shells save it. This is the only decoder of the programs.
 //! Spec: §8.5, §11
+//!
+//! A byte-order mark chooses between UTF-8 and the two byte orders of UTF-16. Text without a mark is UTF-8.
+//! No other encoding is guessed, because a wrong guess would change the text without anybody noticing.
 
 use alloc::borrow::Cow;
-use alloc::string::String;
 
-/// The bytes are neither UTF-8 nor UTF-16.
+use encoding_rs::{Encoding, UTF_8};
+
+/// The bytes are neither UTF-8, nor UTF-16 with a byte-order mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotText {
-    /// The line of the first invalid byte, from 1.
+    /// The line of the first character that is invalid or U+FFFD, from 1.
     pub line: usize,
 }
 
 /// Decodes a text file and removes its byte-order mark. Line ends are kept.
-///
-/// UTF-16 is recognised by its byte-order mark, or by two ASCII characters at its start.
 pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
-    match bytes {
-        [0xff, 0xfe, rest @ ..] => decode_utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => decode_utf16(rest, u16::from_be_bytes),
-        [1..0x80, 0, 1..0x80, 0, ..] => decode_utf16(bytes, u16::from_le_bytes),
-        [0, 1..0x80, 0, 1..0x80, ..] => decode_utf16(bytes, u16::from_be_bytes),
-        _ => match core::str::from_utf8(bytes) {
-            Ok(text) => Ok(Cow::Borrowed(text.trim_start_matches('\u{feff}'))),
-            Err(error) => {
-                Err(error_after_valid_prefix(bytes.get(..error.valid_up_to()).unwrap_or_default()))
-            }
-        },
+    match lossy_text(bytes) {
+        (text, None) => Ok(text),
+        (_, Some(error)) => Err(error),
     }
 }
 
-fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<Cow<'static, str>, NotText> {
-    let (pairs, odd) = bytes.as_chunks::<2>();
-    let mut text = String::with_capacity(pairs.len());
-    for c in char::decode_utf16(pairs.iter().copied().map(unit)) {
-        text.push(c.map_err(|_| error_after_valid_prefix(text.as_bytes()))?);
-    }
-    if odd.is_empty() {
-        Ok(Cow::Owned(text))
-    } else {
-        Err(error_after_valid_prefix(text.as_bytes()))
-    }
+/// Like [`text`], but replaces invalid bytes with U+FFFD, and returns the error beside the text.
+#[must_use]
+pub fn lossy_text(bytes: &[u8]) -> (Cow<'_, str>, Option<NotText>) {
+    let (text, _, has_errors) = UTF_8.decode(bytes);
+    let error = has_errors.then(|| {
+        let valid_start = text.split(char::REPLACEMENT_CHARACTER).next().unwrap_or_default();
+        NotText { line: valid_start.split('\n').count() }
+    });
+    (text, error)
 }
 
-fn error_after_valid_prefix(valid: &[u8]) -> NotText {
-    NotText { line: valid.split(|byte| *byte == b'\n').count() }
+/// Whether the bytes start with the byte-order mark of UTF-8 or UTF-16.
+#[must_use]
+pub fn has_byte_order_mark(bytes: &[u8]) -> bool {
+    Encoding::for_bom(bytes).is_some()
 }
 
 #[cfg(test)]
@@ -54,14 +48,19 @@ mod tests {
     #[test]
     fn every_encoding_gives_the_same_text() {
         let clean = "a: Grüße 👍\r\n";
-        for mark in ["", "\u{feff}"] {
-            let saved = alloc::format!("{mark}{clean}");
-            assert_eq!(text(saved.as_bytes()).unwrap(), clean);
-            for order in [u16::to_le_bytes, u16::to_be_bytes] {
-                let bytes: Vec<u8> = saved.encode_utf16().flat_map(order).collect();
-                assert_eq!(text(&bytes).unwrap(), clean);
-            }
+        let marked = alloc::format!("\u{feff}{clean}");
+        assert_eq!(text(clean.as_bytes()).unwrap(), clean);
+        assert_eq!(text(marked.as_bytes()).unwrap(), clean);
+        for order in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<u8> = marked.encode_utf16().flat_map(order).collect();
+            assert_eq!(text(&bytes).unwrap(), clean);
         }
+    }
+
+    #[test]
+    fn lossy_text_keeps_the_valid_parts() {
+        assert_eq!(lossy_text(b"ok\ncaf\xe9").0, "ok\ncaf\u{fffd}");
+        assert_eq!(lossy_text(b"\xff\xfea\0b").0, "a\u{fffd}");
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub enum ConfigFileError {
     Rule(Failure),
 }
 
-/// Parses a settings file in UTF-8 or UTF-16, with or without a byte-order mark.
+/// Parses a settings file in UTF-8, or in UTF-16 with a byte-order mark.
 pub fn parse(bytes: &[u8]) -> Result<Map<String, Value>, ConfigFileError> {
     let rule_error = |words| ConfigFileError::Rule(Failure::invalid(words));
     if bytes.len() > CONFIG_BYTES {

@@ -60,30 +60,19 @@ def received(person, data: bytes, *arguments: str) -> tuple[str | None, str]:
     return person.cli("read", "last")["message"]["parts"][0]["text"], sent.stderr.decode()
 
 
-def cut(data: bytes, *command: str) -> bytes:
-    return subprocess.run(command, input=data, capture_output=True, check=True).stdout
-
-
 def test_a_log_arrives_as_its_text_or_is_refused_with_the_cause(lab):
     last = "Ошибка — „Größe“ ✓\r\n1 failed\r\n"
     log = "a test passed\r\n" * 3 + last
-    for encoding in ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le"):
-        for data in (log.encode(encoding), f"\ufeff{log}".encode(encoding)):
-            assert received(lab.bob, data, "--stdin")[0] == log, encoding
-        assert received(lab.bob, cut(data, "tail", "-n", "3"), "-")[0].endswith(last), encoding
-        assert received(lab.bob, cut(data, "tail", "-c", "+8"), "--stdin")[0].endswith(last), encoding
+    for data in (log.encode(), *(f"\ufeff{log}".encode(name) for name in ("utf-8", "utf-16-le", "utf-16-be"))):
+        assert received(lab.bob, data, "--stdin")[0] == log, data
 
-    for data, cause in [
-        (gzip.compress(log.encode()), "gzip"),
-        ("Größe überschritten, Prüfung fällt aus\r\n".encode("cp850"), "iconv"),
-        ("Ошибка сборки\r\n".encode("cp1251"), "iconv"),
-    ]:
-        for argument in ("--stdin", "-"):
+    for argument in ("--stdin", "-"):
+        for data, cause in [(gzip.compress(log.encode()), "gzip"), (log.encode("utf-16-le"), "byte-order mark")]:
             text, errors = received(lab.bob, data, argument)
             assert text is None and cause in errors, (cause, argument)
 
-    text, errors = received(lab.bob, b"ok\ncaf\xe9 closed\n", "--stdin")
-    assert text == "ok\ncaf\ufffd closed\n" and "line 2" in errors
+        text, errors = received(lab.bob, b"ok\ncaf\xe9 closed\n", argument)
+        assert text == "ok\ncaf\ufffd closed\n" and "line 2" in errors and "iconv" in errors
 
 
 def test_colours_are_dropped_by_the_flag_and_kept_by_the_dash(lab):

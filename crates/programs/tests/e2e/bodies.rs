@@ -101,10 +101,10 @@ fn a_file_arrives_byte_for_byte_under_its_name() {
 }
 
 #[test]
-fn non_utf8_text_or_a_missing_file_is_refused_before_sending() {
+fn binary_data_or_a_missing_file_is_refused_before_sending() {
     let (fixture, alice, bob) = E2eFixture::alice_and_bob();
     let mut api = bob.agent("api");
-    let refused = alice.fed(b"\xff\xfe", &["send", "bob/api@desk"]);
+    let refused = alice.fed(b"\xff\0\x01\0", &["send", "bob/api@desk"]);
     assert_eq!(refused.failure(), crate::harness::failure(2, "invalid_request"));
     let absent = fixture.path().join("absent");
     let refused = alice.fails(&["send", "bob/api@desk", "x", "--file", absent.to_str().unwrap()]);

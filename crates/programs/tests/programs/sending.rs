@@ -235,11 +235,11 @@ fn a_body_is_sent_byte_for_byte_from_every_source() {
 }
 
 #[test]
-fn send_refuses_invalid_utf8_oversized_text_and_too_many_files() {
+fn send_refuses_binary_data_oversized_text_and_too_many_files() {
     let daemon = daemon();
-    let ran = fed(daemon.home(), b"caf\xe9 au lait", &["send", "bob/api"]);
+    let ran = fed(daemon.home(), b"\xff\0\x01\0", &["send", "bob/api"]);
     assert_eq!(ran.status, 2);
-    assert!(ran.stderr.contains("UTF-8"));
+    assert!(ran.stderr.contains("binary data"));
     let ran = fed(daemon.home(), &vec![b'x'; 524_289], &["send", "bob/api"]);
     assert_eq!((ran.status, ran.stderr.starts_with("too_large: ")), (1, true), "{}", ran.stderr);
     let nine: Vec<&str> = std::iter::repeat_n(["-f", "/dev/null"], 9).flatten().collect();

@@ -165,7 +165,6 @@ impl FileTools {
         let note = match file_encoding {
             FileEncoding::Binary => return Err("This file is binary."),
             FileEncoding::Unicode => "",
-            FileEncoding::Latin1 => "[This file is not UTF-8. Latin-1 was assumed.]\n",
             FileEncoding::Unknown => {
                 "[This file's encoding is unknown. Rely only on its ASCII text.]\n"
             }

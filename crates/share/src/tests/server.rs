@@ -122,7 +122,7 @@ fn unusual_files_and_queries_do_not_break_a_search() {
 
     let result = server.search("--needle");
     let rows: Vec<_> = result.lines().collect();
-    assert_eq!(rows[0], "src/latin:1: ÿ --needle");
+    assert_eq!(rows[0], "src/latin:1: \u{fffd} --needle");
     assert!(rows[1].contains("€--needle€") && rows[1].len() < 400);
     assert_eq!(rows[2], "src/имя \"a\"\\nb:2: --NEEDLE(.*");
     assert!(rows[4].ends_with("not downloaded: src/huge]"));
@@ -229,14 +229,13 @@ fn other_encodings_are_decoded_or_named() {
     let decoded = [
         ("big", utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
         ("little", utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
-        ("unmarked", utf16(&text, u16::to_le_bytes)),
         ("marked", format!("\u{feff}{text}").into_bytes()),
-        ("latin", text.chars().map(|character| u8::try_from(character).unwrap()).collect()),
     ];
     for (name, bytes) in &decoded {
         owner.write(&format!("shop/src/{name}"), bytes);
     }
     owner.write("shop/src/sjis", b"title = \x93\xfa\x96\x7b\n");
+    owner.write("shop/src/unmarked", utf16(&text, u16::to_le_bytes));
     owner.write("shop/src/utf32", b"\xff\xfe\0\0G\0\0\0");
     owner.commit();
     let server = TestServer::new(&owner);
@@ -246,7 +245,8 @@ fn other_encodings_are_decoded_or_named() {
         assert!(hits.contains(&format!("src/{name}:1: Größe = [redacted")), "{hits}");
         assert!(server.read(&format!("src/{name}")).contains("1: Größe = [redacted"));
     }
-    assert!(hits.contains("binary: src/utf32]") && hits.contains("not ASCII: src/sjis]"));
+    assert!(hits.contains("binary: src/unmarked, src/utf32]"), "{hits}");
+    assert!(hits.contains("not ASCII: src/sjis]"), "{hits}");
     assert!(server.search("title").starts_with("src/sjis:1:"));
     assert!(server.read("src/sjis").starts_with("[This file's encoding is unknown."));
 }

@@ -7,6 +7,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use messaging_core::input;
 use messaging_runtime::{files, program};
 use serde_json::Value;
 
@@ -220,7 +221,8 @@ fn called_by_hooks(checkout: &GitCheckout, hooks: &CommitHooks) -> Vec<PathBuf> 
         hooks.paths().into_iter().chain(hook_manager_paths).filter_map(|file| read_text(&file));
 
     let package = read_text(&checkout.folder.join("package.json")).unwrap_or_default();
-    let members = hook_members(&package).into_iter().flatten().map(|member| member.to_string());
+    let members =
+        hook_members(package.as_bytes()).into_iter().flatten().map(|member| member.to_string());
     let texts: Vec<_> = texts
         .chain(members)
         .map(|text| text.replace([',', '{', '}', '[', ']', ':'], " "))
@@ -347,7 +349,7 @@ fn configures_hooks(git: &GitRunner<'_>, change: &GitFileChange) -> bool {
     let path = lowercase(&change.path);
     let members = |id: &str| {
         let package = git.run_for_bytes(["cat-file", "blob", id], &[]).unwrap_or_default();
-        hook_members(&String::from_utf8_lossy(&package))
+        hook_members(&package)
     };
 
     path.iter().filter_map(|name| name.to_str()).any(is_hook_configuration)
@@ -363,11 +365,12 @@ fn is_hook_configuration(name: &str) -> bool {
 }
 
 /// Returns the members of a `package.json` that configure hooks.
-fn hook_members(text: &str) -> [Option<Value>; PACKAGE_MEMBERS.len()] {
-    let package = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}'));
+fn hook_members(bytes: &[u8]) -> [Option<Value>; PACKAGE_MEMBERS.len()] {
+    let (text, _) = input::lossy_text(bytes);
+    let package = serde_json::from_str::<Value>(&text);
     PACKAGE_MEMBERS.map(|name| match &package {
         Ok(package) => package.get(name).cloned(),
         // A file that we cannot read must not pass for one without hooks.
-        Err(_) => (!text.is_empty()).then(|| text.into()),
+        Err(_) => (!text.is_empty()).then(|| Value::String(text.to_string())),
     })
 }

@@ -70,7 +70,7 @@ pub(crate) fn is_settings_file(path: &str) -> bool {
 
 /// Returns the passwords of a file, each as it is written and without its escapes.
 pub(crate) fn read(path: &str, bytes: &[u8]) -> BTreeSet<String> {
-    let text = input::text(bytes).unwrap_or_else(|_| String::from_utf8_lossy(bytes));
+    let (text, _) = input::lossy_text(bytes);
     // A later piece of a large file in UTF-16 has no byte-order mark.
     let text = text.replace('\r', "\n").replace('\0', "");
     let mut values = Vec::new();

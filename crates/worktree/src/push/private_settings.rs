@@ -118,7 +118,7 @@ impl PrivateSettings {
     pub(crate) fn read(path: &str, text: &[u8]) -> Self {
         let mut settings = Self::default();
         if is_env_file(path) {
-            let text = input::text(text).unwrap_or_else(|_| String::from_utf8_lossy(text));
+            let (text, _) = input::lossy_text(text);
             for line in significant_lines(text.split(['\n', '\r']).map(str::as_bytes)) {
                 settings.add_env_line(&line);
             }

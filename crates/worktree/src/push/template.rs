@@ -10,8 +10,6 @@ const TEMPLATE_BYTES: usize = 30_000;
 /// The folders in which GitHub looks for a template, in its order.
 const GITHUB_FOLDERS: [&str; 3] = [".github/", "", "docs/"];
 const GITLAB_FOLDER: &str = ".gitlab/merge_request_templates/";
-/// The bytes 0x80 to 0x9F of Windows-1252, with NUL for an unassigned one. The others are Latin-1.
-const WINDOWS_1252: &str = "€\0‚ƒ„…†‡ˆ‰Š‹Œ\0Ž\0\0‘’“”•–—˜™š›œ\0žŸ";
 
 /// A file with a template's name.
 struct TemplateFile {
@@ -22,7 +20,7 @@ struct TemplateFile {
 
 impl PushPlan {
     /// Reads the default template for requests from the base branch, where the worker cannot have changed it.
-    /// Adds a warning if the template is left out, or if its encoding is a guess.
+    /// Adds a warning if the template is left out.
     pub fn request_template(&mut self, is_gitlab: bool) -> Option<String> {
         let TemplateFile { path, blob, is_link } = self.find_template(is_gitlab)?;
         let content = self.commits.target.git().run_for_bytes(["cat-file", "blob", &blob], &[]);
@@ -33,11 +31,7 @@ impl PushPlan {
             _ if is_link => Err("it is a symbolic link"),
             Err(_) => Err("git cannot read it"),
             Ok(bytes) if bytes.len() > TEMPLATE_BYTES => Err("it is larger than 30 kB"),
-            Ok(bytes) => input::text(&bytes).map(String::from).or_else(|_| {
-                let text = decode_windows_1252(&bytes).ok_or("it is not UTF-8")?;
-                warn("is not UTF-8, so it was read as Windows-1252");
-                Ok(text)
-            }),
+            Ok(bytes) => input::text(&bytes).map(String::from).or(Err("it is not UTF-8")),
         };
         let text = text.map_err(|reason| warn(&format!("is left out, because {reason}"))).ok()?;
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
@@ -74,15 +68,4 @@ impl PushPlan {
         }
         files.into_iter().min_by_key(|file| file.is_link)
     }
-}
-
-/// Decodes western text, which has only a few other letters between ASCII. Cyrillic or Japanese has long runs of them.
-fn decode_windows_1252(bytes: &[u8]) -> Option<String> {
-    let is_western = bytes.split(u8::is_ascii).all(|run| run.len() <= 4);
-    let decode_byte = |byte: &u8| match byte {
-        0x80..=0x9f => WINDOWS_1252.chars().nth(usize::from(byte - 0x80)).unwrap_or_default(),
-        _ => char::from(*byte),
-    };
-    let text: String = bytes.iter().map(decode_byte).collect();
-    (is_western && !text.contains('\0')).then_some(text)
 }

@@ -214,18 +214,17 @@ fn the_template_is_the_base_branchs_regular_file() {
 }
 
 #[test]
-fn a_template_is_never_left_out_or_guessed_silently() {
+fn a_template_is_never_left_out_silently() {
     let shop = shop_with_remote();
     shop.work("w", "echo work > work");
-    for (script, expected, warning) in [
-        (r"printf '\204Gr\366\337e\223 \200\r\n' >", Some("„Größe“ €"), "read as Windows-1252"),
-        (r"printf '\316\357\350\361\340\355\350\345' >", None, "because it is not UTF-8"),
-        ("seq 9000 >", None, "larger than 30 kB"),
-        ("ln -sf n", None, "symbolic link"),
+    for (script, warning) in [
+        (r"printf '\204Gr\366\337e\223 \200\r\n' >", "because it is not UTF-8"),
+        ("seq 9000 >", "larger than 30 kB"),
+        ("ln -sf n", "symbolic link"),
     ] {
         move_main(&shop, &format!("{script} pull_request_template.md"));
         let plan = &shop.json("push w")["plan"];
-        assert_eq!(plan["template"].as_str(), expected);
+        assert_eq!(plan["template"].as_str(), None);
         assert!(plan["risks"].to_string().contains(warning), "{plan}");
     }
 }

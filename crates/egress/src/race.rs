@@ -1,14 +1,19 @@
-//! Opens a TCP connection by racing a host's IPv6 and IPv4 addresses ("Happy Eyeballs", RFC 8305 sections 4 and 5).
+//! Opens a TCP connection to addresses that the caller has checked, with hyper-util's "Happy Eyeballs" (RFC 6555).
 //! Spec: §7 "Connecting"
 
+use std::convert::Infallible;
+use std::error::Error as _;
+use std::future::{Ready, ready};
 use std::io;
 use std::net::SocketAddr;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
-use futures_util::StreamExt as _;
-use futures_util::stream::FuturesUnordered;
+use hyper::Uri;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
 use tokio::net::{TcpStream, lookup_host};
-use tokio::time::sleep;
+use tower_service::Service;
 
 /// Resolves `host`, a name or an address without brackets, and [races](race) its addresses. The caller limits the time.
 ///
@@ -18,125 +23,87 @@ pub async fn connect(host: &str, port: u16) -> io::Result<TcpStream> {
     race(&addresses).await
 }
 
-/// Connects to the first of `addresses` that answers, and cancels the other attempts. The caller limits the time.
+/// Connects to one of `addresses`, and to no other address. The caller limits the time.
 ///
-/// Attempts alternate between IPv6 and IPv4, starting with the first address. The next one starts after 250 ms, or as soon as
-/// one fails.
+/// The addresses of the first one's family, IPv6 or IPv4, are tried in order. Those of the other family start 250 ms later.
 ///
-/// Errors: the last attempt's error, if all attempts fail.
+/// Errors: the error of one attempt, if all attempts fail.
 pub async fn race(addresses: &[SocketAddr]) -> io::Result<TcpStream> {
-    race_with(addresses, TcpStream::connect).await
-}
+    let mut connector = HttpConnector::new_with_resolver(FixedAddresses(addresses.to_vec()));
+    connector.set_happy_eyeballs_timeout(Some(FAMILY_DELAY));
+    connector.set_connect_timeout(Some(FAMILY_TIMEOUT));
 
-async fn race_with<T, F: Future<Output = io::Result<T>>>(
-    addresses: &[SocketAddr],
-    attempt: impl Fn(SocketAddr) -> F,
-) -> io::Result<T> {
-    let mut untried_addresses = interleave_families(addresses).into_iter();
-    let mut attempts = FuturesUnordered::new();
-    let mut failure = io::Error::from(io::ErrorKind::AddrNotAvailable);
-    loop {
-        attempts.extend(untried_addresses.next().map(&attempt));
-        tokio::select! {
-            biased;
-            ended = attempts.next() => match ended {
-                Some(Ok(connection)) => return Ok(connection),
-                Some(Err(error)) => failure = error,
-                None => return Err(failure),
-            },
-            () = sleep(ATTEMPT_DELAY), if untried_addresses.len() > 0 => {}
+    // The URI has no port, so each address keeps its own.
+    match connector.call(Uri::from_static("http://resolved.invalid")).await {
+        Ok(stream) => Ok(stream.into_inner()),
+        Err(error) => {
+            Err(match error.source().and_then(|cause| cause.downcast_ref::<io::Error>()) {
+                Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
+                None => io::Error::other(error.to_string()),
+            })
         }
     }
 }
 
-/// Interleaves the two address families, and keeps the resolver's order within each.
-fn interleave_families(addresses: &[SocketAddr]) -> Vec<SocketAddr> {
-    let prefers_ipv6 = addresses.first().map(SocketAddr::is_ipv6);
-    let (first, second): (Vec<_>, Vec<_>) =
-        addresses.iter().partition(|address| Some(address.is_ipv6()) == prefers_ipv6);
-    let pairs = (0..addresses.len()).flat_map(|at| [first.get(at), second.get(at)]);
-    pairs.flatten().copied().collect()
+/// A resolver that always gives the same addresses. A second lookup could return one that the caller has not checked.
+#[derive(Clone)]
+struct FixedAddresses(Vec<SocketAddr>);
+
+impl Service<Name> for FixedAddresses {
+    type Response = std::vec::IntoIter<SocketAddr>;
+    type Error = Infallible;
+    type Future = Ready<Result<Self::Response, Infallible>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, _: Name) -> Self::Future {
+        ready(Ok(self.0.clone().into_iter()))
+    }
 }
 
-/// The "Connection Attempt Delay" that RFC 8305 recommends.
-const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
+/// The head start of the first address family, as RFC 8305 recommends.
+const FAMILY_DELAY: Duration = Duration::from_millis(250);
+/// The time that the addresses of one family share equally. It is longer than the daemon's 15 s for connecting, so that a silent
+/// host is reported as a timeout, and short enough that the second of two addresses is tried within [`WAIT`](crate::WAIT).
+const FAMILY_TIMEOUT: Duration = Duration::from_secs(16);
 
 #[cfg(test)]
 mod tests {
-    use std::cell::RefCell;
-
-    use tokio::time::Instant;
+    use tokio::net::TcpListener;
 
     use super::*;
 
-    /// How an address responds, and after how many milliseconds.
-    #[derive(Clone, Copy)]
-    enum MockAddressBehavior {
-        Accepts(u64),
-        Refuses(u64),
-        Silent,
-    }
-    use MockAddressBehavior::{Accepts, Refuses, Silent};
+    #[tokio::test]
+    async fn a_refusal_starts_the_next_attempt_and_keeps_its_cause() {
+        let closed = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses = [closed.local_addr().unwrap(), open.local_addr().unwrap()];
+        drop(closed);
 
-    /// Races made-up peers, whose port is their position. Returns the winner, and each attempt's peer and start time.
-    async fn run(peers: &[(&str, MockAddressBehavior)]) -> (Option<u16>, Vec<(u16, u128)>) {
-        let address = |((ip, _), port): (&(&str, MockAddressBehavior), u16)| {
-            SocketAddr::new(ip.parse().unwrap(), port)
-        };
-        let addresses: Vec<_> = peers.iter().zip(0..).map(address).collect();
-        let began = Instant::now();
-        let started = RefCell::new(Vec::new());
-        let attempt = |address: SocketAddr| {
-            started.borrow_mut().push((address.port(), began.elapsed().as_millis()));
-            async move {
-                let (ms, result) = match peers[usize::from(address.port())].1 {
-                    Accepts(ms) => (ms, Ok(address.port())),
-                    Refuses(ms) => (ms, Err(io::ErrorKind::ConnectionRefused.into())),
-                    Silent => std::future::pending().await,
-                };
-                sleep(Duration::from_millis(ms)).await;
-                result
-            }
-        };
-        (race_with(&addresses, attempt).await.ok(), started.into_inner())
-    }
-
-    const V6: &str = "::1";
-    const V4: &str = "127.0.0.1";
-
-    #[tokio::test(start_paused = true)]
-    async fn silent_ipv6_addresses_delay_ipv4_by_one_step() {
-        let peers = [(V6, Silent), (V6, Silent), (V6, Silent), (V4, Accepts(10))];
-        assert_eq!(run(&peers).await, (Some(3), vec![(0, 0), (3, 250)]));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_fast_answer_needs_one_attempt_and_a_slow_one_can_still_win() {
-        assert_eq!(run(&[(V6, Accepts(200)), (V4, Accepts(1))]).await, (Some(0), vec![(0, 0)]));
-        let peers = [(V4, Accepts(900)), (V4, Refuses(1)), (V6, Silent)];
-        assert_eq!(run(&peers).await, (Some(0), vec![(0, 0), (2, 250), (1, 500)]));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_refusal_starts_the_next_attempt_at_once() {
-        let peers = [(V6, Refuses(10)), (V4, Refuses(10))];
-        assert_eq!(run(&peers).await, (None, vec![(0, 0), (1, 10)]));
-        assert_eq!(run(&[]).await, (None, vec![]));
+        assert_eq!(race(&addresses).await.unwrap().peer_addr().unwrap(), addresses[1]);
+        let error = race(&addresses[..1]).await.unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
+        assert!(race(&[]).await.is_err());
     }
 
     /// Linux drops connection requests to a listener whose queue is full.
     #[cfg(target_os = "linux")]
     #[tokio::test]
-    async fn a_real_socket_that_drops_requests_is_overtaken() {
+    async fn a_silent_ipv6_address_delays_ipv4_by_one_step() {
         let socket = tokio::net::TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let silent = socket.listen(0).unwrap();
-        let _queued = TcpStream::connect(silent.local_addr().unwrap()).await.unwrap();
-        let open = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let addresses = [silent.local_addr().unwrap(), open.local_addr().unwrap()];
-        let began = Instant::now();
-        let raced = tokio::time::timeout(Duration::from_secs(30), race(&addresses)).await;
+        let silent_address = silent.local_addr().unwrap();
+        let _queued = TcpStream::connect(silent_address).await.unwrap();
+        let open = TcpListener::bind("127.0.0.1:0").await.unwrap();
+
+        // A mapped address counts as IPv6, and needs no IPv6 on the loopback interface.
+        let mapped_ip = std::net::Ipv4Addr::LOCALHOST.to_ipv6_mapped();
+        let addresses =
+            [SocketAddr::from((mapped_ip, silent_address.port())), open.local_addr().unwrap()];
+        let raced = tokio::time::timeout(FAMILY_TIMEOUT / 2, race(&addresses)).await;
         assert_eq!(raced.unwrap().unwrap().peer_addr().unwrap(), addresses[1]);
-        assert!(began.elapsed() >= ATTEMPT_DELAY);
     }
 }

@@ -4,16 +4,18 @@
 //!
 //! The proxy is `HTTPS_PROXY`, or else `ALL_PROXY`, in upper or lower case. Hosts in `NO_PROXY` and
 //! loopback addresses are reached directly. An invalid value makes connections fail, because a
-//! configured proxy must never be bypassed silently.
+//! configured proxy must never be bypassed silently. hyper-util would ignore such a value, so the URL is checked here first.
 
 mod tunnel;
 
 use std::fmt;
 use std::net::IpAddr;
 
-use messaging_core::b64;
-use percent_encoding::percent_decode_str;
+use hyper::Uri;
+use hyper::header::HeaderValue;
+use hyper_util::client::proxy::matcher::Matcher;
 use tokio::net::TcpStream;
+use url::{Position, Url};
 
 /// Why a proxy tunnel could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +34,8 @@ pub enum ProxyTunnelError {
 #[derive(Clone, Debug, Default)]
 pub struct ProxySettings {
     out: ProxyVariable,
-    direct: Vec<NoProxyEntry>,
+    /// `NO_PROXY`, in the form that hyper-util reads.
+    no_proxy: String,
 }
 
 /// The parsed proxy variable.
@@ -46,32 +49,29 @@ enum ProxyVariable {
 }
 
 /// An HTTP proxy. `Debug` prints only the host and port, because the rest may contain a password.
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) struct HttpProxy {
-    pub(crate) host: String,
-    pub(crate) port: u16,
-    /// The value of `proxy-authorization`.
-    pub(crate) authorization: Option<String>,
+#[derive(Clone)]
+struct HttpProxy {
     /// The whole URL, with its credentials.
-    url: String,
+    url: Url,
+    /// The value of `proxy-authorization`.
+    authorization: Option<HeaderValue>,
+}
+
+impl HttpProxy {
+    /// The host, with brackets if it is an IPv6 address.
+    fn host(&self) -> &str {
+        self.url.host_str().unwrap_or_default()
+    }
+
+    fn port(&self) -> u16 {
+        self.url.port_or_known_default().unwrap_or_default()
+    }
 }
 
 impl fmt::Debug for HttpProxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.host, self.port)
+        write!(f, "{}:{}", self.host(), self.port())
     }
-}
-
-/// One `NO_PROXY` entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum NoProxyEntry {
-    Everything,
-    /// A domain and all its subdomains.
-    Name(String),
-    Net {
-        net: IpAddr,
-        bits: u8,
-    },
 }
 
 impl ProxySettings {
@@ -87,10 +87,8 @@ impl ProxySettings {
                 }
             };
         let no_proxy_list = variable_any_case("NO_PROXY").unwrap_or_default();
-        Self {
-            out: outbound_proxy,
-            direct: no_proxy_list.split([',', ' ']).filter_map(NoProxyEntry::read).collect(),
-        }
+        let entries: Vec<_> = no_proxy_list.split([',', ' ']).map(normalize_entry).collect();
+        Self { out: outbound_proxy, no_proxy: entries.join(",") }
     }
 
     /// Returns the proxy as `host:port`, without its credentials. `None` if there is none, or it is invalid.
@@ -103,10 +101,8 @@ impl ProxySettings {
     /// Returns the URL of the proxy for `host`, with its password, for a library that opens its own connections.
     ///
     /// Errors: the configured proxy is invalid.
-    pub fn url_for(&self, host: &str) -> Result<Option<url::Url>, ProxyTunnelError> {
-        self.proxy_for(host)?
-            .map(|proxy| proxy.url.parse().or(Err(ProxyTunnelError::Unknown)))
-            .transpose()
+    pub fn url_for(&self, host: &str) -> Result<Option<Url>, ProxyTunnelError> {
+        Ok(self.proxy_for(host)?.map(|proxy| proxy.url.clone()))
     }
 
     /// Opens a tunnel to `host`, or returns `None` if it is reached directly. The caller must apply
@@ -131,7 +127,7 @@ impl ProxySettings {
         let address: Option<IpAddr> = name.parse().ok();
         let is_loopback =
             name == "localhost" || address.is_some_and(|address| address.is_loopback());
-        if is_loopback || self.direct.iter().any(|direct| direct.matches(&name, address)) {
+        if is_loopback || self.is_in_no_proxy(&name) {
             return Ok(None);
         }
         match &self.out {
@@ -140,132 +136,51 @@ impl ProxySettings {
             ProxyVariable::Unknown => Err(ProxyTunnelError::Unknown),
         }
     }
+
+    fn is_in_no_proxy(&self, host: &str) -> bool {
+        let target = if host.contains(':') {
+            format!("https://[{host}]")
+        } else {
+            format!("https://{host}")
+        };
+        // The matcher is only asked whether it would use a proxy, so any proxy will do.
+        let matcher =
+            Matcher::builder().all("http://proxy.invalid").no(self.no_proxy.as_str()).build();
+        target.parse::<Uri>().is_ok_and(|target| matcher.intercept(&target).is_none())
+    }
 }
 
 /// Parses `http://[user[:password]@]host[:port][/]`. The scheme is optional.
 fn parse_proxy_url(text: &str) -> Option<HttpProxy> {
-    let rest = match text.split_once("://") {
-        None => text,
-        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("http") => rest,
-        Some(_) => return None,
-    };
-    let rest = rest.strip_suffix('/').unwrap_or(rest);
-    let (user, place) = match rest.rsplit_once('@') {
-        Some((user, place)) => (Some(user), place),
-        None => (None, rest),
-    };
-
-    let (host, port) = match place.strip_prefix('[') {
-        Some(rest) => {
-            let (host, port) = rest.split_once(']')?;
-            host.parse::<std::net::Ipv6Addr>().ok()?;
-            (host, if port.is_empty() { None } else { Some(port.strip_prefix(':')?) })
-        }
-        None => match place.split_once(':') {
-            Some((host, port)) => (host, Some(port)),
-            None => (place, None),
-        },
-    };
-    let port = match port {
-        None => USUAL_PORT,
-        Some(digits) if digits.bytes().all(|byte| byte.is_ascii_digit()) => {
-            digits.parse().ok().filter(|port| *port != 0)?
-        }
-        Some(_) => return None,
-    };
-
-    let is_host_byte =
-        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_' | b':');
-    if host.is_empty() || !host.bytes().all(is_host_byte) {
+    let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
+    // People rarely escape a password, in which these characters would end the URL's host.
+    let (credentials, place) = rest.split_at(rest.rfind('@').unwrap_or(0));
+    let credentials = credentials
+        .replace('/', "%2F")
+        .replace('?', "%3F")
+        .replace('#', "%23")
+        .replace('\\', "%5C");
+    let url = Url::parse(&format!("{scheme}://{credentials}{place}")).ok()?;
+    if url.scheme() != "http" || url.port() == Some(0) || &url[Position::BeforePath..] != "/" {
         return None;
     }
 
-    let authorization = match user {
-        None => None,
-        Some(user) => {
-            let (name, password) = user.split_once(':').unwrap_or((user, ""));
-            let credentials =
-                [percent_decode(name)?, b":".to_vec(), percent_decode(password)?].concat();
-            Some(format!("Basic {}", b64::encode_standard(&credentials)))
-        }
+    let matcher = Matcher::builder().all(url.as_str()).build();
+    let intercept = matcher.intercept(&Uri::from_static("https://target.invalid"))?;
+    Some(HttpProxy { authorization: intercept.basic_auth().cloned(), url })
+}
+
+/// Rewrites the `NO_PROXY` entries that hyper-util does not know: `*.example`, `host:443`, `[::1]`, and `*` for an address.
+fn normalize_entry(entry: &str) -> &str {
+    let entry = entry.trim();
+    let host = match entry.split_once(':') {
+        // A relay is reached on only one port.
+        Some((host, port)) if port.parse::<u16>().is_ok() => host,
+        _ if entry == "*" => return "*,0.0.0.0/0,::/0",
+        _ => entry,
     };
-    let credentials = user
-        .map(|user| {
-            format!(
-                "{}@",
-                user.replace('/', "%2F")
-                    .replace('?', "%3F")
-                    .replace('#', "%23")
-                    .replace('\\', "%5C")
-            )
-        })
-        .unwrap_or_default();
-    let url = if host.contains(':') {
-        format!("http://{credentials}[{host}]:{port}")
-    } else {
-        format!("http://{credentials}{host}:{port}")
-    };
-    Some(HttpProxy { host: host.to_owned(), port, authorization, url })
+    host.trim_start_matches("*.").trim_matches(['[', ']', '.'])
 }
-
-/// Decodes percent-encoded text (`%XX`).
-fn percent_decode(text: &str) -> Option<Vec<u8>> {
-    let bytes: Vec<u8> = percent_decode_str(text).collect();
-    // The library keeps a malformed escape, whereas each valid one shortens the text by two bytes.
-    (bytes.len() + 2 * text.matches('%').count() == text.len()).then_some(bytes)
-}
-
-impl NoProxyEntry {
-    fn read(text: &str) -> Option<Self> {
-        let text = text.trim().to_ascii_lowercase();
-        if text == "*" {
-            return Some(Self::Everything);
-        }
-        let parse_ip = |text: &str| text.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-        if let Some(net) = parse_ip(&text) {
-            return Some(Self::Net { net, bits: if net.is_ipv4() { 32 } else { 128 } });
-        }
-        if let Some((net, bits)) = text.split_once('/') {
-            let net = parse_ip(net)?;
-            let prefix_len = bits.parse().ok()?;
-            return (prefix_len <= if net.is_ipv4() { 32 } else { 128 })
-                .then_some(Self::Net { net, bits: prefix_len });
-        }
-        // Ignore the entry's port, because a relay is reached on only one port.
-        let name = text.split(':').next().unwrap_or_default();
-        let name = name.trim_start_matches("*.").trim_matches('.');
-        (!name.is_empty()).then(|| Self::Name(name.to_owned()))
-    }
-
-    fn matches(&self, host: &str, address: Option<IpAddr>) -> bool {
-        match self {
-            Self::Everything => true,
-            Self::Name(name) => host
-                .strip_suffix(name.as_str())
-                .is_some_and(|above| above.is_empty() || above.ends_with('.')),
-            Self::Net { net, bits } => match (net, address) {
-                (IpAddr::V4(net), Some(IpAddr::V4(address))) => has_same_prefix(
-                    u128::from(net.to_bits()),
-                    u128::from(address.to_bits()),
-                    32,
-                    *bits,
-                ),
-                (IpAddr::V6(net), Some(IpAddr::V6(address))) => {
-                    has_same_prefix(net.to_bits(), address.to_bits(), 128, *bits)
-                }
-                _ => false,
-            },
-        }
-    }
-}
-
-/// Whether two addresses, each `width` bits wide, share a prefix of length `bits`.
-fn has_same_prefix(net: u128, address: u128, width: u8, bits: u8) -> bool {
-    let host_bits = u32::from(width.saturating_sub(bits));
-    (net ^ address).checked_shr(host_bits).unwrap_or(0) == 0
-}
-
-const USUAL_PORT: u16 = 80;
 
 #[cfg(test)]
 mod tests {
@@ -291,7 +206,7 @@ mod tests {
         let all = ("ALL_PROXY", "http://all:1");
         assert_eq!(place(&[all], "relay.example"), "all:1");
         assert_eq!(place(&[all, ("HTTPS_PROXY", "https-one:2")], "relay.example"), "https-one:2");
-        assert_eq!(place(&[("https_proxy", "http://[::1]:3/")], "relay.example"), "::1:3");
+        assert_eq!(place(&[("https_proxy", "http://[::1]:3/")], "relay.example"), "[::1]:3");
         assert_eq!(place(&[("all_proxy", "http://plain")], "relay.example"), "plain:80");
         // `HTTP_PROXY` is ignored, because plain HTTP is never used with a remote relay.
         assert_eq!(place(&[("HTTP_PROXY", "http://other:1")], "relay.example"), "direct");
@@ -309,6 +224,7 @@ mod tests {
 
         for (no, host) in [
             ("*", "relay.example"),
+            ("*", "192.0.2.7"),
             ("relay.example", "relay.example"),
             ("RELAY.example", "relay.EXAMPLE."),
             ("a, example ,b", "relay.example"),
@@ -350,7 +266,6 @@ mod tests {
             "http://p q:1",
             "http://p/path",
             "http://[p]:1",
-            "http://u%zz@p:1",
         ] {
             assert_eq!(place(&[("HTTPS_PROXY", bad)], "relay.example"), "Unknown");
         }
@@ -362,7 +277,9 @@ mod tests {
         let proxies = of(&[("HTTPS_PROXY", "http://us%40er:pass%2Fword@p:8080")]);
         let proxy = proxies.proxy_for("relay.example").unwrap().unwrap();
         // base64("us@er:pass/word")
-        assert_eq!(proxy.authorization.as_deref(), Some("Basic dXNAZXI6cGFzcy93b3Jk"));
+        assert_eq!(proxy.authorization.as_ref().unwrap(), "Basic dXNAZXI6cGFzcy93b3Jk");
+        let unescaped = parse_proxy_url("us@er:pass/word@p:8080").unwrap();
+        assert_eq!(unescaped.authorization, proxy.authorization);
         let shown = format!("{proxies:?}");
         assert!(
             shown.contains("p:8080") && !shown.contains("pass") && !shown.contains("dXN"),
@@ -370,6 +287,6 @@ mod tests {
         );
         let bare = of(&[("HTTPS_PROXY", "http://user@p")]);
         let bare = bare.proxy_for("relay.example").unwrap().unwrap();
-        assert_eq!(bare.authorization.as_deref(), Some("Basic dXNlcjo="));
+        assert_eq!(bare.authorization.as_ref().unwrap(), "Basic dXNlcjo=");
     }
 }

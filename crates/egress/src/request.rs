@@ -1,5 +1,8 @@
 //! One HTTP request and its response, from connecting to the last byte.
 //! Spec: §2, §7 "TLS"
+//!
+//! hyper's client speaks HTTP, and this module adds our limits. `reqwest` and hyper-util's pooled client open their own
+//! connections, whereas ours come from the caller: through a proxy or iroh, or to an address that has been checked.
 
 use std::fmt;
 use std::net::IpAddr;

@@ -1,11 +1,14 @@
 //! A tunnel through an HTTP proxy: sends CONNECT, checks the response, and returns the raw socket.
 //!
 //! Spec: §7 "Connecting"; decision 0024
+//!
+//! hyper-util's `Tunnel` does not fit. Its error type is private, and it takes Tinyproxy's 401 for any other refusal,
+//! so `doctor` could not tell a wrong password from a blocked host.
 
 use http_body_util::Empty;
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
-use hyper::header::{HOST, HeaderValue, PROXY_AUTHORIZATION, USER_AGENT};
+use hyper::header::{HOST, PROXY_AUTHORIZATION, USER_AGENT};
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
@@ -21,17 +24,16 @@ pub(super) async fn connect_through_proxy(
     host: &str,
     port: u16,
 ) -> Result<TcpStream, ProxyTunnelError> {
-    let stream =
-        crate::connect(&proxy.host, proxy.port).await.map_err(|_| ProxyTunnelError::Silent)?;
+    let stream = crate::connect(proxy.host().trim_matches(['[', ']']), proxy.port())
+        .await
+        .map_err(|_| ProxyTunnelError::Silent)?;
     let host_and_port =
         if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") };
     let mut request = Request::connect(&host_and_port)
         .header(HOST, &host_and_port)
         .header(USER_AGENT, crate::USER_AGENT);
-    if let Some(words) = &proxy.authorization {
-        let mut value = HeaderValue::from_str(words).map_err(|_| ProxyTunnelError::Unknown)?;
-        value.set_sensitive(true);
-        request = request.header(PROXY_AUTHORIZATION, value);
+    if let Some(authorization) = &proxy.authorization {
+        request = request.header(PROXY_AUTHORIZATION, authorization.clone());
     }
     let request = request.body(Empty::<Bytes>::new()).map_err(|_| ProxyTunnelError::Unknown)?;
     let (mut sender, connection) = http1::Builder::new()

@@ -6,7 +6,6 @@
 
 mod git_command;
 mod inspect;
-pub(crate) mod shell_line;
 pub(crate) mod text;
 
 use std::path::{Path, PathBuf};

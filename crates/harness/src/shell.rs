@@ -1,7 +1,12 @@
-//! Writes a command line for the shell in which a harness runs hooks.
+//! Writes a command line for the shell in which a harness runs hooks, and splits the lines that agents run.
 //! Spec: §11
 
+mod line;
+
 use messaging_runtime::program::quoted;
+
+pub(crate) use self::line::ShellLinePart;
+pub use self::line::{ShellCommand, ShellLine};
 
 /// A shell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

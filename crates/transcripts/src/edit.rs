@@ -3,7 +3,6 @@
 
 mod script;
 mod shell;
-mod shell_words;
 
 pub(crate) use self::shell::{edits_of_command, runs_git_commit};
 use crate::code_text::{WORD_END, without_layout, without_layout_in_string};

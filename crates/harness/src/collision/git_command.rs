@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_ipc::shapes::GitCommand;
 
-use super::shell_line::{ShellLinePart, ShellWord, split};
+use crate::shell::{ShellLine, ShellLinePart};
 
 /// The longest line that is read, in bytes.
 const MOST_BYTES: usize = 1 << 20;
@@ -28,19 +28,24 @@ pub(super) struct RiskyGitCommand {
 
 /// Lists the git commands in a line that runs in `cwd`. Commands that cannot be parsed are skipped.
 pub(super) fn find_in_shell_line(line: &str, cwd: &Path) -> Vec<RiskyGitCommand> {
-    let parts = (line.len() <= MOST_BYTES && line.contains("git")).then(|| split(line)).flatten();
+    if line.len() > MOST_BYTES || !line.contains("git") {
+        return Vec::new();
+    }
+    let ShellLine { parts, is_malformed: false } = ShellLine::split(line) else {
+        return Vec::new();
+    };
+
     let mut git_commands = Vec::new();
     // `None` after a `cd` to an unknown folder.
     let mut cwd = Some(cwd.to_owned());
     let mut outer_cwd_stack = Vec::new();
-    for part in parts.unwrap_or_default() {
+    for part in parts {
         match part {
             ShellLinePart::Open if outer_cwd_stack.len() >= 64 => break,
             ShellLinePart::Open => outer_cwd_stack.push(cwd.clone()),
             ShellLinePart::Close => cwd = outer_cwd_stack.pop().flatten(),
-            ShellLinePart::Command(words) => {
-                let words: Vec<_> =
-                    words.iter().map(ShellWord::as_deref).skip_while(is_command_prefix).collect();
+            ShellLinePart::Command(command) => {
+                let words: Vec<_> = command.literal_words().skip_while(is_command_prefix).collect();
                 let Some((Some(program), args)) = words.split_first() else { continue };
                 match (Path::new(program).file_stem().and_then(|stem| stem.to_str()), args) {
                     (Some("cd" | "pushd"), [.., Some(folder)]) => {

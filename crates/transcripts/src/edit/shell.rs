@@ -6,7 +6,8 @@
 
 use std::path::{Path, PathBuf};
 
-use super::shell_words::{self, ShellCommand};
+use messaging_harness::shell::{ShellCommand, ShellLine};
+
 use super::{FileEdit, script};
 use crate::diff::FileDiff;
 use crate::records::CommandRun;
@@ -60,7 +61,7 @@ pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
         return Vec::new();
     }
 
-    let commands = shell_words::split(&run.text);
+    let commands = ShellLine::split(&run.text).into_commands();
     let has_scratch = run.text.contains("mktemp");
     let mut folder = PathBuf::from(&run.folder);
     let mut edits = Vec::new();
@@ -94,7 +95,10 @@ pub(crate) fn edits_of_command(run: &CommandRun) -> Vec<FileEdit> {
 
 pub(crate) fn runs_git_commit(run: &CommandRun) -> bool {
     run.text.contains("commit")
-        && shell_words::split(&run.text).iter().any(|command| git_verb(command) == Some("commit"))
+        && ShellLine::split(&run.text)
+            .into_commands()
+            .iter()
+            .any(|command| git_verb(command) == Some("commit"))
 }
 
 fn has_succeeded(run: &CommandRun) -> bool {

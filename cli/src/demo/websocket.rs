@@ -2,92 +2,76 @@
 //! would.
 //! Spec: §11
 
-/// The maximum size of a reassembled message. The protocol's largest frame is smaller.
-const TEXT_BYTES: usize = 8 * 1_048_576;
+use std::collections::VecDeque;
+use std::io::{self, Read, Write};
+
+use tungstenite::protocol::{Role, WebSocketConfig};
+use tungstenite::{Error, Message, WebSocket};
 
 /// The parser state for one direction of a connection.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct WebSocketTextParser {
-    buffer: Vec<u8>,
-    /// Whether the HTTP handshake has been consumed.
-    open: bool,
-    /// The fragments received so far of a fragmented message.
-    text: Vec<u8>,
-    /// Whether the stream could not be parsed. All further bytes are ignored.
-    lost: bool,
+    /// The end of the HTTP handshake that has not arrived yet.
+    missing_head_end: &'static [u8],
+    /// `None` once the stream has ended or could not be parsed. All further bytes are ignored.
+    socket: Option<WebSocket<CapturedBytes>>,
+}
+
+impl Default for WebSocketTextParser {
+    fn default() -> Self {
+        // With this setting, a server reads the frames of both directions.
+        let config = WebSocketConfig::default().accept_unmasked_frames(true);
+        let socket =
+            WebSocket::from_raw_socket(CapturedBytes::default(), Role::Server, Some(config));
+        Self { missing_head_end: HEAD_END, socket: Some(socket) }
+    }
 }
 
 impl WebSocketTextParser {
     /// Consumes bytes and returns the text messages that they complete.
-    pub(super) fn push(&mut self, bytes: &[u8]) -> Vec<String> {
+    pub(super) fn push(&mut self, mut bytes: &[u8]) -> Vec<String> {
+        while let ([expected, missing @ ..], [byte, rest @ ..]) = (self.missing_head_end, bytes) {
+            self.missing_head_end = if byte == expected { missing } else { HEAD_END };
+            bytes = rest;
+        }
+
         let mut texts = Vec::new();
-        if self.lost {
-            return texts;
-        }
-        self.buffer.extend_from_slice(bytes);
-        if !self.open {
-            let Some(http_header_end) = self.buffer.windows(4).position(|four| four == b"\r\n\r\n")
-            else {
-                self.lost = self.buffer.len() > TEXT_BYTES;
-                return texts;
-            };
-            self.buffer.drain(..http_header_end + 4);
-            self.open = true;
-        }
-        while let Some((frame, used)) = CapturedWebSocketFrame::read(&self.buffer) {
-            self.buffer.drain(..used);
-            // Opcode 1 starts a text message and 0 continues it. Ping, pong and close frames may be
-            // interleaved.
-            if matches!(frame.opcode, 0 | 1) {
-                self.text.extend(frame.payload);
-                if frame.last {
-                    let text = std::mem::take(&mut self.text);
-                    texts.extend(String::from_utf8(text).ok());
-                }
+        let Some(socket) = &mut self.socket else { return texts };
+        socket.get_mut().0.extend(bytes);
+        loop {
+            match socket.read() {
+                Ok(Message::Text(text)) => texts.push(text.as_str().to_owned()),
+                Ok(_) => {}
+                Err(Error::Io(error)) if error.kind() == io::ErrorKind::WouldBlock => return texts,
+                Err(_) => break,
             }
         }
-        self.lost = self.buffer.len().max(self.text.len()) > TEXT_BYTES;
+        self.socket = None;
         texts
     }
 }
 
-struct CapturedWebSocketFrame {
-    last: bool,
-    opcode: u8,
-    payload: Vec<u8>,
-}
+/// A stream that has only the bytes which were captured so far, and drops the answers to pings.
+#[derive(Debug, Default)]
+struct CapturedBytes(VecDeque<u8>);
 
-impl CapturedWebSocketFrame {
-    /// Parses the first frame, and returns it with its length in bytes. Returns `None` if it is
-    /// incomplete.
-    fn read(bytes: &[u8]) -> Option<(Self, usize)> {
-        let first_byte = *bytes.first()?;
-        let second_byte = *bytes.get(1)?;
-        let (len, mut at) = match second_byte & 0x7F {
-            126 => (u64::from(u16::from_be_bytes(bytes.get(2..4)?.try_into().ok()?)), 4),
-            127 => (u64::from_be_bytes(bytes.get(2..10)?.try_into().ok()?), 10),
-            short => (u64::from(short), 2),
-        };
-        let mask: [u8; 4] = if second_byte & 0x80 == 0 {
-            [0; 4]
-        } else {
-            at += 4;
-            bytes.get(at - 4..at)?.try_into().ok()?
-        };
-        let payload_end = at.checked_add(usize::try_from(len).ok()?)?;
-        let payload = bytes
-            .get(at..payload_end)?
-            .iter()
-            .zip(mask.iter().cycle())
-            .map(|(byte, mask)| byte ^ mask);
-        let frame = Self {
-            last: first_byte & 0x80 != 0,
-            opcode: first_byte & 0x0F,
-            payload: payload.collect(),
-        };
-        Some((frame, payload_end))
+impl Read for CapturedBytes {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.0.is_empty() { Err(io::ErrorKind::WouldBlock.into()) } else { self.0.read(buffer) }
     }
 }
+
+impl Write for CapturedBytes {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+const HEAD_END: &[u8] = b"\r\n\r\n";
 
 #[cfg(test)]
 mod tests {

@@ -1,7 +1,9 @@
 //! Draws a QR code with half blocks: two rows of modules per terminal row.
 //! Spec: §11
 
-use qrcode::{Color, EcLevel, QrCode};
+use qrcode::render::Renderer;
+use qrcode::render::unicode::Dense1x2;
+use qrcode::{EcLevel, QrCode};
 
 use crate::screen::OutputSettings;
 
@@ -24,31 +26,15 @@ pub(crate) fn render_qr_code(screen: &OutputSettings, rows: usize, text: &str) -
         total_width <= screen.width && total_width.div_ceil(2) + BELOW <= rows
     };
     let border = BORDERS.into_iter().find(fits_terminal)?;
-    let whole = side_length + 2 * border;
-    let modules = code.to_colors();
-    let is_dark = |x: usize, y: usize| {
-        let x = x.checked_sub(border);
-        let y = y.checked_sub(border);
-        let (Some(x), Some(y)) = (x.filter(|x| *x < side_length), y) else { return false };
-        modules.get(y * side_length + x) == Some(&Color::Dark)
-    };
-    let mut out = String::new();
-    for y in (0..whole).step_by(2) {
-        // Force white on black, whatever the terminal's theme. Without colour, assume a dark
-        // background.
-        out += if screen.color { "\u{1b}[97;40m" } else { "" };
-        for x in 0..whole {
-            let below_is_dark = y + 1 < whole && is_dark(x, y + 1);
-            out.push(match (is_dark(x, y), below_is_dark) {
-                (true, true) => ' ',
-                (true, false) => '▄',
-                (false, true) => '▀',
-                (false, false) => '█',
-            });
-        }
-        out += if screen.color { "\u{1b}[0m\n" } else { "\n" };
-    }
-    Some(out)
+
+    // Blocks are the light modules. Colour forces white on black, and without it we assume a dark background.
+    let picture =
+        Renderer::<Dense1x2>::new(&code.to_colors(), side_length, border.try_into().ok()?)
+            .dark_color(Dense1x2::Light)
+            .light_color(Dense1x2::Dark)
+            .build();
+    let (start, end) = if screen.color { ("\u{1b}[97;40m", "\u{1b}[0m\n") } else { ("", "\n") };
+    Some(picture.lines().flat_map(|line| [start, line, end]).collect())
 }
 
 #[cfg(test)]
@@ -64,7 +50,9 @@ mod tests {
         assert_eq!(lines.len(), width.div_ceil(2));
         assert!(lines.iter().all(|line| line.chars().count() == width));
         assert!(lines[0].chars().all(|c| c == '█'), "{picture}");
-        assert!(lines.iter().all(|line| line.starts_with("████") && line.ends_with("████")));
+        let (last_line, full_lines) = lines.split_last().unwrap();
+        assert!(full_lines.iter().all(|line| line.starts_with("████") && line.ends_with("████")));
+        assert!(last_line.chars().all(|c| c == '▀'), "{picture}");
         // The finder pattern: a dark frame around a light one.
         assert!(lines[2].starts_with("████ ▄▄▄▄▄ "), "{picture}");
     }

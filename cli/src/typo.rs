@@ -12,7 +12,7 @@ pub(crate) fn closest_match<'a>(
     typed: &str,
     names: impl IntoIterator<Item = &'a str>,
 ) -> Option<&'a str> {
-    names.into_iter().find(|name| is_one_typo(typed.as_bytes(), name.as_bytes()))
+    names.into_iter().find(|name| is_one_typo(typed, name))
 }
 
 pub(crate) fn visible_subcommands(parent: &clap::Command) -> impl Iterator<Item = &str> {
@@ -45,16 +45,8 @@ pub(crate) fn is_name(word: &str) -> bool {
 }
 
 /// Whether two names differ by one added, missing or wrong character, or by two swapped neighbours.
-fn is_one_typo(typed: &[u8], name: &[u8]) -> bool {
-    let common_prefix_len = typed.iter().zip(name).take_while(|(a, b)| a == b).count();
-    match (typed.split_at(common_prefix_len).1, name.split_at(common_prefix_len).1) {
-        ([_], []) | ([], [_]) => true,
-        ([a, b, rest @ ..], [c, d, other @ ..]) if (a, b) == (d, c) && rest == other => true,
-        (typed @ [_, rest @ ..], name @ [_, other @ ..]) => {
-            rest == other || rest == name || typed == other
-        }
-        _ => false,
-    }
+fn is_one_typo(typed: &str, name: &str) -> bool {
+    strsim::osa_distance(typed, name) == 1
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ const MIN_PREFIX_LEN: usize = 3;
 pub(crate) fn suggest_command(parent: &Command, typed: &str) -> Option<String> {
     let typed = typed.to_ascii_lowercase();
     let is_exact = |name: &str| name == typed;
-    let is_typo = |name: &str| is_one_typo(typed.as_bytes(), name.as_bytes());
+    let is_typo = |name: &str| is_one_typo(&typed, name);
     let is_begun = |name: &str| typed.len() >= MIN_PREFIX_LEN && name.starts_with(&typed);
 
     let synonyms =
@@ -96,9 +96,7 @@ mod tests {
             for command in suggestion.split('`').skip(1).step_by(2) {
                 let found = command.split(' ').try_fold(&root, Command::find_subcommand).unwrap();
                 let mut names = found.get_all_aliases().chain([found.get_name()]);
-                let is_near = |name: &str| {
-                    name.starts_with(word) || is_one_typo(word.as_bytes(), name.as_bytes())
-                };
+                let is_near = |name: &str| name.starts_with(word) || is_one_typo(word, name);
                 assert!(names.any(is_near), "{word}: {suggestion}");
                 suggested += 1;
             }

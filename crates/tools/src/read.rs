@@ -156,9 +156,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 } else {
                     None
                 };
-                let note = match state {
-                    Some(state) if let Some(note) = notes::delay_note(&state) => note,
-                    Some(state) if state.approved => notes::stage_note(Stage::Delivered, None),
+                let note = match (state.as_ref().and_then(notes::delay_note), &state) {
+                    (Some(note), _) => note,
+                    (None, Some(state)) if state.approved => {
+                        notes::stage_note(Stage::Delivered, None)
+                    }
                     _ => notes::stage_note(stage, code),
                 };
 

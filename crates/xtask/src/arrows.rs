@@ -2,6 +2,7 @@
 //! between crates.
 
 mod features;
+mod rust_version;
 
 use crate::{XtaskResult, tree};
 use serde::Deserialize;
@@ -45,6 +46,7 @@ pub(crate) fn check() -> XtaskResult {
     compare(&rules, &manifests, &mut faults);
     order(&rules, &mut faults);
     faults.extend(features::check()?);
+    faults.extend(rust_version::check()?);
     if faults.is_empty() {
         let arrows: usize = manifests.values().map(|manifest| manifest.inside.len()).sum();
         Ok(format!("{} crates, {arrows} arrows, all as listed", manifests.len()))

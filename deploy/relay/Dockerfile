@@ -6,7 +6,7 @@
 #
 # The compiler of rust-toolchain.toml, which stays outside: it would ask for more than a build needs.
 ARG RUST=1.95
-FROM docker.io/library/rust:${RUST}-slim-bookworm AS build
+FROM docker.io/library/rust:${RUST}-slim-trixie AS build
 # SQLite and the cryptography bring C of their own.
 RUN apt-get update && apt-get install --yes --no-install-recommends gcc libc6-dev && rm -rf /var/lib/apt/lists/*
 WORKDIR /build
@@ -15,7 +15,7 @@ RUN cargo build --locked --release --package messaging-relay
 # The folder of the database: a volume that is empty takes over its owner.
 RUN install -D target/release/messaging-relay /image/usr/local/bin/messaging-relay && install -d -m 0700 /image/data
 
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot
 COPY --from=build /image/usr /usr
 COPY --from=build --chown=65532:65532 /image/data /data
 USER 65532:65532

@@ -16,7 +16,7 @@ from support.harnesses import CACHE
 from support.lab import BIN, CLONE_NEWNET, Lab, Person, until
 from support.servers import debian, start_debian
 
-IROH_RELAY_VERSION = "1.4.1"
+IROH_RELAY_VERSION = "1.7.0"
 LIBC = ctypes.CDLL(None, use_errno=True)
 
 # These names and addresses are reserved for documentation, and lead nowhere outside the lab.

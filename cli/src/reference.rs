@@ -65,7 +65,7 @@ fn split_paragraphs(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Wraps a paragraph to at most `width` columns.
+/// Wraps a paragraph to at most `width` columns. This is the only use that `textwrap` would have, which is not worth its build time.
 pub(crate) fn wrap_paragraph(paragraph: &str, width: usize) -> String {
     let mut out = String::new();
     let mut column = 0;

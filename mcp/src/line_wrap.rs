@@ -3,7 +3,8 @@
 
 use unicode_width::UnicodeWidthChar as _;
 
-/// Breaks a line after spaces, or inside a word that is too long. It drops no character.
+/// Breaks a line after spaces, or inside a word that is too long. It drops no character, whereas `textwrap` drops the
+/// spaces at a break, and it counts columns with [`width`].
 pub(crate) fn wrap(mut rest: &str, line_width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     loop {

@@ -2,6 +2,7 @@
 //! Spec: §11
 //!
 //! `output::clean` does not fit here: it redacts credentials and changes line ends, and a diff must stay exact.
+//! Neither does `anstream`: it removes every escape sequence with its content, so a patch could hide code in one.
 
 use messaging_core::output::without_escapes;
 

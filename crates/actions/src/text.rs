@@ -1,6 +1,9 @@
 //! Formats untrusted text for a terminal: folded into one line, or wrapped with a prefix on every
 //! row, so that it never reaches the left edge.
 //! Spec: §11
+//!
+//! `textwrap` would need our own rules for breaks and widths, which are most of this file: a `command` and a choice stay
+//! whole, and an emoji counts as wide as a terminal may draw it.
 
 use messaging_core::peer_text::terminal_safe;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};

@@ -133,6 +133,9 @@ pub fn tail(text: &str, bytes: usize) -> &str {
 }
 
 /// Removes the escape sequences from one line, and keeps all other characters.
+///
+/// `anstream` needs `std`, which this crate must not use. It also drops the backspaces that callers apply, and all the
+/// text after one of Buildkite's timestamps, which end with BEL.
 #[must_use]
 pub fn without_escapes(line: &str) -> String {
     let mut out = String::with_capacity(line.len());

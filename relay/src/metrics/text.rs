@@ -3,6 +3,9 @@
 //!
 //! Names, help texts, labels and label values are `&'static str`, so peer input cannot reach the
 //! page. None contains a character that needs escaping, which a test of the whole page checks.
+//!
+//! The `prometheus` crate keeps the values in a registry of its own, whereas ours are read from the relay for each page.
+//! Copying them into its types would take as much code as this file, and would lengthen every build.
 
 use std::fmt::{Display, Write as _};
 

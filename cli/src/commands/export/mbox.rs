@@ -1,5 +1,8 @@
 //! Mbox export: one RFC 5322 message per entry, with every part in base64 to preserve its exact
 //! bytes.
+//!
+//! `mail-builder` would replace only the 30 lines that write the parts. It chooses the encoding of a text itself, which can
+//! change its line ends and leave a line that starts with `From `, and it ends lines with CRLF, where mbox needs LF.
 
 use std::fmt::Write as _;
 

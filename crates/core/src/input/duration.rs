@@ -1,5 +1,8 @@
 //! The one syntax for durations: `90s`, `10m`, `1h30m`, `1.5h`, `2 days`, `1w`.
 //! Spec: §11
+//!
+//! `jiff`'s syntax differs from the one in the manual: it has no bare numbers and no fractions of days, and it cannot
+//! measure a month or a year without a date.
 
 use core::fmt;
 use core::ops::RangeInclusive;

@@ -38,14 +38,3 @@ macro_rules! calls {
     )*};
 }
 crate::for_each_method!(calls);
-
-/// A variant of `team.list` whose result type also fits a personal team. [`TeamList`] cannot decode
-/// that answer, because a personal team has no relay.
-#[derive(Clone, Copy, Debug)]
-pub enum TeamShow {}
-
-impl Call for TeamShow {
-    const METHOD: Method = Method::TeamList;
-    type Params = crate::params::Nothing;
-    type Result = crate::results::team::TeamView;
-}

@@ -29,7 +29,7 @@ pub struct RpcError {
     pub data: Option<ErrorData>,
 }
 
-/// The message for a non-agent method on the agent socket. It is the same in every version.
+/// The message for a non-agent method on the agent socket.
 pub const AGENT_METHODS_ONLY: &str = "this socket serves only agent methods";
 
 /// The machine-readable details of an error.

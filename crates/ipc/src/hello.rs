@@ -1,25 +1,15 @@
 //! The daemon's first line on every connection.
+//!
+//! A client talks only to the daemon of its own version, so every other type here can change freely.
+//! The exception is a process that was already waiting when its daemon was upgraded, such as a worker's keeper.
 //! Spec: §8.2 "Hello"
 
 use messaging_core::json;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::error::{AGENT_METHODS_ONLY, RpcError};
-use crate::methods::Method;
-
 /// The IPC protocol version of this build.
 pub const PROTOCOL: u64 = 1;
-
-/// The oldest version whose clients and daemons work with this build. Its clients reject a hello
-/// with any other `version`.
-pub const OLDEST_COMPATIBLE: &str = "0.1.0";
-
-/// The only `release` that clients of that version accept. The real version is in `daemonVersion`.
-const FROZEN_RELEASE: &str = "0.2.0";
-
-/// The first release's wording of [`AGENT_METHODS_ONLY`].
-const FIRST_AGENT_METHODS_ONLY: &str = "this socket serves the methods of agents only";
 
 /// The version of this build.
 ///
@@ -86,7 +76,7 @@ pub enum Deployment {
 pub enum Mismatch {
     /// The first line is not a hello.
     NotAHello,
-    /// The daemon's version or protocol is incompatible.
+    /// The daemon has another version or protocol.
     Release {
         /// The daemon's version, sanitized for display.
         daemon: String,
@@ -107,11 +97,7 @@ impl Hello {
 
     /// Serializes the hello as a line, including the line feed.
     pub fn line(&self) -> Vec<u8> {
-        let mut params = json!(self);
-        params["daemonVersion"] = params["version"].take();
-        params["version"] = OLDEST_COMPATIBLE.into();
-        params["release"] = FROZEN_RELEASE.into();
-        crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": params }))
+        crate::line::print(&json!({ "jsonrpc": "2.0", "method": "hello", "params": self }))
     }
 
     /// Parses the first line of a connection, from a daemon of any version.
@@ -128,8 +114,8 @@ impl Hello {
                 return None;
             }
             let hello: Self = json::decode(value.get("params")?).ok()?;
-            let string_param = |member| value["params"].get(member)?.as_str();
-            Some(match string_param("daemonVersion").or(string_param("release")) {
+            // A daemon up to 0.7.0, which an upgrade has yet to restart, says 0.1.0 in `version`.
+            Some(match value["params"]["daemonVersion"].as_str() {
                 Some(version) => Self { version: version.to_owned(), ..hello },
                 None => hello,
             })
@@ -137,33 +123,17 @@ impl Hello {
         parse_hello().ok_or(Mismatch::NotAHello)
     }
 
-    /// Whether the daemon is of an earlier version that this build works with, although it lacks some methods.
+    /// Whether the daemon is of an earlier version than this build.
     #[must_use]
     pub fn is_older(&self) -> bool {
-        self.protocol == PROTOCOL && version_numbers(&self.version) < version_numbers(release())
+        version_numbers(&self.version) < version_numbers(release())
     }
 
-    /// Whether the daemon is of a later version than this build.
-    #[must_use]
-    pub fn is_newer(&self) -> bool {
-        version_numbers(&self.version) > version_numbers(release())
-    }
-
-    /// Returns a version mismatch if `error` means that an older daemon does not know `method`. On
-    /// its agent socket, such a daemon reports an unknown method as forbidden instead.
-    #[must_use]
-    pub fn lacks(&self, method: Method, error: &RpcError) -> Option<Mismatch> {
-        let is_for_person =
-            [AGENT_METHODS_ONLY, FIRST_AGENT_METHODS_ONLY].contains(&error.message.as_str());
-        let is_unknown = error.code == -32_601 || (method.is_agent() && is_for_person);
-        (self.is_older() && is_unknown).then(|| Mismatch::Release { daemon: self.version.clone() })
-    }
-
-    /// Checks that this build is compatible with the daemon.
+    /// Checks that the daemon is of this build's version.
     ///
-    /// Errors: [`Mismatch::Release`], unless the daemon has the same protocol.
+    /// Errors: [`Mismatch::Release`], unless the daemon has the same version and protocol.
     pub fn admit(self) -> Result<Self, Mismatch> {
-        if self.protocol == PROTOCOL {
+        if self.protocol == PROTOCOL && self.version == release() {
             Ok(self)
         } else {
             let daemon = messaging_core::peer_text::one_line(&self.version, 40);
@@ -179,10 +149,7 @@ fn version_numbers(version: &str) -> Vec<u64> {
 
 #[cfg(test)]
 mod tests {
-    use messaging_core::code::Code;
-
     use super::*;
-    use crate::error::Refusal;
 
     #[test]
     fn a_hello_reads_back() {
@@ -193,40 +160,29 @@ mod tests {
     }
 
     #[test]
-    fn hello_of_any_version_stays_compatible_with_released_clients() {
-        for (version, is_older, is_newer) in
-            [("0.2.1", true, false), (release(), false, false), ("0.100.0-rc.1", false, true)]
-        {
+    fn hello_has_the_true_version_and_any_other_is_a_mismatch() {
+        for (version, is_older) in [("0.2.1", true), ("0.100.0-rc.1", false)] {
             let line = Hello { version: version.into(), ..Hello::new(1, None) }.line();
-            let params = &serde_json::from_slice::<Value>(&line).unwrap()["params"];
-            assert_eq!([&params["version"], &params["release"]], ["0.1.0", "0.2.0"]);
+            let written: Value = serde_json::from_slice(&line).unwrap();
+            assert_eq!(written["params"]["version"], version);
 
-            let read = Hello::parse(&line).unwrap().admit().unwrap();
-            assert_eq!(
-                (&*read.version, read.is_older(), read.is_newer()),
-                (version, is_older, is_newer)
-            );
+            let hello = Hello::parse(&line).unwrap();
+            assert_eq!(hello.is_older(), is_older);
+            assert_eq!(hello.admit(), Err(Mismatch::Release { daemon: version.into() }));
         }
     }
 
     #[test]
-    fn a_method_that_a_released_daemon_lacks_is_a_mismatch() {
-        let line = br#"{"jsonrpc":"2.0","method":"hello","params":{"daemon":"messagingd","version":"0.1.0","release":"0.2.0","protocol":1,"pid":1}}"#;
-        let old = Hello::parse(line).unwrap().admit().unwrap();
-        assert_eq!(old.version, "0.2.0");
-        let forbidden = Refusal::new(Code::Forbidden, "this socket serves only agent methods");
-        for refusal in [Refusal::UnknownMethod, forbidden.clone()].map(RpcError::from) {
-            assert!(old.lacks(Method::WorkerSpawn, &refusal).is_some());
-            assert!(Hello::new(1, None).lacks(Method::WorkerSpawn, &refusal).is_none());
-        }
-        assert!(old.lacks(Method::TeamInvite, &forbidden.into()).is_none());
+    fn daemon_that_awaits_its_first_restart_is_named_correctly() {
+        let line = br#"{"jsonrpc":"2.0","method":"hello","params":{"daemon":"messagingd","version":"0.1.0","daemonVersion":"0.7.0","protocol":1,"pid":1}}"#;
+        assert_eq!(Hello::parse(line).unwrap().version, "0.7.0");
     }
 
     #[test]
     fn later_members_are_ignored_and_other_lines_refused() {
         let line = br#"{"jsonrpc":"2.0","method":"hello","params":{"daemon":"messagingd","version":"9","protocol":1,"pid":1,"later":[]},"x":1}"#;
         let hello = Hello::parse(line).unwrap();
-        assert_eq!(hello.admit().unwrap().version, "9");
+        assert_eq!(hello.version, "9");
         for bad in [
             &b""[..],
             b"{}",

@@ -4,10 +4,10 @@
 //!
 //! # The table
 //! [`methods`] has one row for each of the 77 methods in the specification, and one for each of our
-//! extensions. [`call`] has the same table as types, and [`latest`] has the members that came later.
-//! [`current`] joins the two, and is the table that our own programs use.
-//! # What travels
-//! [`params`], [`results`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
+//! extensions. [`call`] has the same table as types. Below [`methods`], a module for each noun has the
+//! parameters and results of that noun's methods.
+//! # What methods share
+//! [`params`], [`shapes`], [`scalars`], [`event`], [`hello`], [`error`].
 //! # How it travels
 //! [`mod@line`] handles framing, [`request`] is what a client sends, and [`reply`] is what a daemon
 //! sends.
@@ -28,30 +28,18 @@
 //! ```
 #![forbid(unsafe_code)]
 
-pub mod agent_list;
-pub mod answer;
 pub mod call;
-pub mod current;
-pub mod deletion;
 pub mod error;
 pub mod event;
-pub mod exchange;
 pub mod files;
-pub mod held;
 pub mod hello;
-pub mod latest;
 pub mod line;
 pub mod methods;
-mod older_versions;
 pub mod params;
 pub mod readable;
 pub mod reply;
 pub mod request;
-pub mod results;
 pub mod scalars;
 #[cfg(feature = "schema")]
 pub mod schema;
 pub mod shapes;
-pub mod share;
-pub mod why;
-pub mod window;

@@ -4,6 +4,39 @@
 mod table;
 mod text_policy;
 
+pub mod activity;
+pub mod agent_list;
+pub mod answer;
+pub mod archive;
+pub mod channel;
+pub mod consent;
+pub mod conv;
+pub mod daemon;
+pub mod deletion;
+pub mod device;
+pub mod directory;
+pub mod exchange;
+pub mod group;
+pub mod held;
+pub mod history;
+pub mod identity;
+pub mod inbox;
+pub mod msg;
+pub mod news;
+pub mod notice;
+pub mod offer;
+pub mod peek;
+pub mod people;
+pub mod scope;
+pub mod session;
+pub mod share;
+pub mod task;
+pub mod team;
+pub mod web;
+pub mod why;
+pub mod window;
+pub mod worker;
+
 use std::fmt;
 
 pub use text_policy::CredentialScan;
@@ -282,9 +315,6 @@ mod tests {
                 "directory.join",
                 "team.createPersonal",
                 "team.setRelay",
-                "team.createPinned",
-                "team.pairPinned",
-                "team.setPinnedRelay",
                 "team.reloadHost",
                 "tau.reload",
                 "guest.register",

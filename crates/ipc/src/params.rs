@@ -1,33 +1,8 @@
-//! The parameters of every method, one module for each noun.
+//! What the parameters of all methods have in common.
 //! Spec: §8.2
 //!
 //! Parameters are strict: an undeclared field at any depth is `invalid_request` before the handler
 //! runs. [`decode`] is the only way to parse a request's parameters.
-
-pub mod activity;
-pub mod archive;
-pub mod channel;
-pub mod consent;
-pub mod conv;
-pub mod daemon;
-pub mod device;
-pub mod directory;
-pub mod group;
-pub mod history;
-pub mod identity;
-pub mod inbox;
-pub mod msg;
-pub mod news;
-pub mod notice;
-pub mod offer;
-pub mod peek;
-pub mod people;
-pub mod scope;
-pub mod session;
-pub mod task;
-pub mod team;
-pub mod web;
-pub mod worker;
 
 // Without schemas, the bound asks for nothing more.
 #[cfg(not(feature = "schema"))]

@@ -35,7 +35,7 @@ pub fn documents() -> BTreeMap<&'static str, Value> {
     macro_rules! insert {
         ($($variant:ident $name:literal [$($tier:ident),+] $class:ident $key:ident $scope:ident $realm:ident
             $caller:ident $params:ty => $result:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {$(
-            documents.insert($name, method_schema::<crate::current::call::$variant>());
+            documents.insert($name, method_schema::<crate::call::$variant>());
         )*};
     }
     crate::for_each_method!(insert);

@@ -2,8 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on should stop")]
 
 use messaging_core::json::Misshape;
-use messaging_ipc::latest::call::{self, Call};
+use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::Method;
+use messaging_ipc::methods::device::Bind;
+use messaging_ipc::methods::team::Join;
 use messaging_ipc::shapes::Observed;
 use messaging_ipc::{for_each_method, params};
 use serde_json::{Value, json};
@@ -19,7 +21,7 @@ fn decode(method: Method, params: &Value) -> Result<Value, Misshape> {
     macro_rules! pick {
         (($method:ident, $params:ident) $($variant:ident $name:literal [$($tier:ident),+] $class:ident $key:ident
             $scope:ident $realm:ident $caller:ident $p:ty => $r:ty, $module:ident :: $handler:ident, $spec:literal;)*) => {
-            match $method { $(Method::$variant => read::<call::newest::$variant>($params),)* }
+            match $method { $(Method::$variant => read::<call::$variant>($params),)* }
         };
     }
     for_each_method!(pick, method, params)
@@ -79,9 +81,6 @@ fn example(method: Method) -> Value {
         CollisionConfirm => json!({"key": key, "ended": [1], "confirmed": [
             {"change": {"repository": "/r/.git", "worktree": "/r", "action": {"type": "git", "command": "stash"}}, "edits": [2]}]}),
         AgentsFiles => json!({"agent": "api"}),
-        TeamCreatePinned => json!({"relayKey": "A".repeat(43), "params": example(TeamCreate)}),
-        TeamPairPinned => json!({"relayKey": "A".repeat(43), "params": example(TeamPair)}),
-        TeamSetPinnedRelay => json!({"relayKey": "A".repeat(43), "params": example(TeamSetRelay)}),
         TeamReloadHost | TeamFinishMove => json!({}),
         ActivityList => json!({"key": key}),
         AgentsAttention | ApprovalList => json!({}),
@@ -376,8 +375,8 @@ fn limits_hold_at_their_bounds() {
 fn debug_of_parameters_shows_no_secret() {
     let shown = format!(
         "{:?} {:?} {:?}",
-        params::decode::<params::team::Join>(Some(&json!({"ticket": "TICKET", "label": "a"}))),
-        params::decode::<params::device::Bind>(Some(&json!({"token": "TOKEN"}))),
+        params::decode::<Join>(Some(&json!({"ticket": "TICKET", "label": "a"}))),
+        params::decode::<Bind>(Some(&json!({"token": "TOKEN"}))),
         params::decode::<params::KeyOnly>(Some(&json!({"key": "KEYKEYKEYKEYKEYKEYKEYKEY"}))),
     );
     assert_eq!(shown.matches("Ok(").count(), 3, "{shown}");

@@ -10,7 +10,6 @@ macro_rules! reasons {
         /// Why a call was refused, where the code is not specific enough. It is sent in
         /// `data.kind`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Reason {
             $($(#[$doc])* $variant,)*
         }
@@ -96,7 +95,7 @@ reasons! {
 }
 
 impl Reason {
-    /// Returns the reason of a name, or `None` for a name from a later version.
+    /// Returns the reason of a name, if it is one.
     #[must_use]
     pub fn parse(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|reason| reason.as_str() == name)

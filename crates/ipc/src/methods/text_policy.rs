@@ -5,7 +5,6 @@ use super::Method;
 
 /// What the daemon does about a credential in a method's parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CredentialScan {
     /// Refuses the call before its handler runs. Choose this if the caller's text reaches anybody else.
     Refuse,
@@ -77,7 +76,6 @@ impl Method {
             | Self::TeamPair | Self::TeamAdd | Self::TeamClaim | Self::TeamPairCancel
             | Self::TeamInvite | Self::TeamRevoke | Self::TeamList | Self::TeamRole
             | Self::TeamRemove | Self::TeamRekey | Self::TeamCreatePersonal | Self::TeamSetRelay
-            | Self::TeamCreatePinned | Self::TeamPairPinned | Self::TeamSetPinnedRelay
             | Self::TeamReloadHost | Self::TeamFinishMove | Self::TauReload | Self::GuestRegister | Self::SessionReset
             | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::ChannelRename | Self::HistoryList
             | Self::HistorySet | Self::MessageFind | Self::MessageWithdraw | Self::MessageDelete | Self::ConvClear
@@ -91,7 +89,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::current::call::{self, Call};
+    use crate::call::{self, Call};
     use crate::schema;
 
     fn check<C: Call>() {

@@ -215,7 +215,6 @@ pub struct A2aObject(Map<String, Value>);
 /// Where the recipient's own person typed a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum TypedIn {
     /// A terminal of this device.
     Terminal,
@@ -233,7 +232,6 @@ impl TypedIn {
 /// What the person allowed when they approved a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Approved {
     /// The agent may answer it.
     Answer,

@@ -106,6 +106,15 @@ pub struct Approval {
     pub in_terminal: bool,
     /// Whether the tool may run outside the harness's sandbox.
     pub unsandboxed: bool,
+    /// The files that the input names through a symbolic link, with the links resolved.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub real_paths: Vec<PeerText>,
+    /// The title of the task, if a worker asks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task_title: Option<PeerText>,
+    /// Whether the answer may also allow the worker's later identical calls.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub can_always: bool,
 }
 
 impl Approval {

@@ -40,6 +40,7 @@ pub enum LineState {
 /// One chat message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
 pub struct ChatLine {
     /// The message's id.
     pub id: Ulid,
@@ -87,6 +88,30 @@ pub struct ChatLine {
     /// Why it has not gone to the relay yet; in `conv.read` only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting: Option<Waiting>,
+    /// The linked device that sent this copy. A copy has no signature of its author.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copied_from: Option<CopySource>,
+    /// Whether the person has yet to read it; in `conv.read` only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unread: bool,
+    /// Whether it has the person's `@name`, or `@here`; in `conv.read` only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub mentions_you: bool,
+    /// Whether this device gave up uploading one of its files; in `conv.read` only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub upload_failed: bool,
+    /// Whether it waits on this device for the relay, although its state is `sent`; in `conv.read` only.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub queued: bool,
+    /// Whether it arrived after a later message had been read or written; in `conv.read` only, also without `copies`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub late: bool,
+    /// The files of which this device keeps no copy; in `conv.read` and `conv.line`, also without `copies`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expiring_files: Vec<FileExpiry>,
+    /// The first message of its thread; in `conv.read` only.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub quote: Option<Box<ChatLine>>,
 }
 
 impl ChatLine {
@@ -141,4 +166,51 @@ pub struct ConversationView {
     /// Who made the channel.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub creator: Option<PersonId>,
+    /// Its newest message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last: Option<ChatLine>,
+    /// The people whom another member lists and this device does not, or the reverse.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disputed: Vec<PersonId>,
+    /// Those of the disputed people who are known to have left or been removed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<PersonId>,
+}
+
+impl ChatLine {
+    /// Returns when the file at `index` expires, unless this device keeps it.
+    #[must_use]
+    pub fn file_expiry(&self, index: usize) -> Option<&FileExpiry> {
+        self.expiring_files.iter().find(|expiry| expiry.index == index)
+    }
+}
+
+/// When a chat message's file leaves the relay.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FileExpiry {
+    /// The file's position in `files`, from 0.
+    pub index: usize,
+    /// The time by which it expires.
+    pub at: messaging_core::time::Ms,
+    /// Whether that time has passed.
+    pub expired: bool,
+}
+
+/// The linked device from which a chat message was copied.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct CopySource {
+    /// Its id.
+    pub device: MachineId,
+    /// Its label at that time.
+    pub label: Label,
+}
+
+impl CopySource {
+    /// Names a device.
+    #[must_use]
+    pub const fn new(device: MachineId, label: Label) -> Self {
+        Self { device, label }
+    }
 }

@@ -9,7 +9,7 @@ use messaging_core::prefilter::Flag;
 use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
-use super::DelegationSummary;
+use super::{DelegationSummary, HoldReasons};
 
 pub use messaging_core::consent::{AgentMailLevel as AgentMail, AskLevel as Ask, ChatLevel};
 
@@ -189,8 +189,7 @@ pub struct HeldAsk {
     /// Signs of prompt injection that the pattern-based pre-filter found in the text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flags: Vec<Flag>,
-    /// Why the judge, an optional check of incoming text, held the request. Absent if it is only
-    /// waiting for the person's consent.
+    /// `hold` in words. Absent if the request is only waiting for the person's consent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<PeerText>,
     /// When it was held.
@@ -200,4 +199,6 @@ pub struct HeldAsk {
     /// The chain of a delegated task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub chain: Option<DelegationSummary>,
+    /// Why it waits.
+    pub hold: Box<HoldReasons>,
 }

@@ -7,6 +7,7 @@ use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use super::DeviceStatus;
+use super::{Cause, Delay};
 use crate::hello::Deployment;
 use crate::scalars::{OrNull, True};
 
@@ -228,6 +229,51 @@ pub struct DaemonStatus {
     /// The key rotation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rotation: Option<RotationView>,
+    /// The cause of `relay.lastError`, if waiting does not fix it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay_cause: Option<Cause>,
+    /// The most serious reason for which the relay defers messages of this device.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delay: Option<Delay>,
+    /// How mail to the team's devices is sealed. Absent in a personal team and in a key directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub encryption: Option<Encryption>,
+    /// Set if an admin replaced this device's encryption key, so that it cannot decrypt new messages.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_revoked: Option<True>,
+    /// The key exchange of the TLS connection to the relay, such as `X25519MLKEM768`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_group: Option<String>,
+    /// The route by which the team's devices reach the relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay_route: Option<messaging_core::route::RelayRoute>,
+    /// How this device's packets travel on that route. Absent while it is disconnected, and on the relay's host.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub route_path: Option<messaging_core::route::RoutePath>,
+    /// Set if the judge's command gave no verdict the last time that it ran.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub judge_failure: Option<JudgeFailure>,
+    /// The devices that have yet to connect to the team's new relay, before this one changes the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub awaited_devices: Option<Vec<messaging_core::ids::MachineId>>,
+    /// Set while the team's host postpones key rotations. On the host, it names the devices that have yet to connect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rotation_waits_for: Option<Vec<String>>,
+    /// The person whose device says that it hosts the team's relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relay_host: Option<messaging_core::ids::PersonId>,
+    /// Set if this device hosts the team's relay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hosts_relay: Option<True>,
+    /// Set if this device has hosted the team's present relay, whether or not it still does.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub has_hosted_relay: Option<True>,
+    /// On a host that waits for members, the restored devices that cannot publish a new key until it stops waiting.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub blocked_members: Vec<String>,
+    /// When the key that a restored device of a team lacks was published.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missing_key_at: Option<Ms>,
 }
 
 /// The key directory's health.
@@ -275,4 +321,40 @@ pub struct DaemonHealth {
     pub version: String,
     /// The database schema version.
     pub store_schema: u64,
+}
+
+/// Which known devices, this one included, get post-quantum sealing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Encryption {
+    /// How many do.
+    pub post_quantum: u64,
+    /// The others, as `person@label`.
+    pub classical: Vec<String>,
+    /// Those of the others whose key an admin replaced, so that they can read nothing new.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revoked: Vec<String>,
+    /// The devices whose post-quantum key the directory has not supplied. Nothing is sent to their people.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withheld: Vec<String>,
+    /// Whether the directory's relay says that it cannot store post-quantum keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub relay_is_classical: bool,
+    /// Whether this device therefore keeps its post-quantum key, and does not rotate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rotation_paused: bool,
+}
+
+/// The failures of the judge's command since its last verdict, or since the daemon started.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct JudgeFailure {
+    /// How many messages got no verdict.
+    pub count: u64,
+    /// How the last run ended, as in the log event `judge.failed`.
+    pub outcome: String,
+    /// Whether such a message is held or refused. Otherwise it passes.
+    pub stops_messages: bool,
 }

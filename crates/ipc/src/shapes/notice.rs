@@ -73,6 +73,9 @@ pub struct Notice {
     pub device: Option<NoticeDevice>,
     /// The notification's time.
     pub at: Ms,
+    /// What an alert is about, if clients treat it specially.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kind: Option<NoticeKind>,
 }
 
 /// How a device of the person changed.
@@ -134,4 +137,15 @@ pub struct NoticeDevice {
     pub remove: Option<RemoveBy>,
     /// The time of the change.
     pub at: Ms,
+}
+
+/// What an alert is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum NoticeKind {
+    /// A browser was paired.
+    BrowserPaired,
+    /// A restore turned off an approver, a browser or an offer.
+    TurnedOff,
 }

@@ -179,7 +179,7 @@ impl DirectoryEntry {
     /// Whether it is a share, which answers questions about a repository.
     #[must_use]
     pub fn is_share(&self) -> bool {
-        self.client.as_str() == crate::share::CLIENT_KIND
+        self.client.as_str() == crate::methods::share::CLIENT_KIND
     }
 }
 

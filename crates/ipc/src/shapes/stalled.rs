@@ -7,13 +7,12 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
-use crate::latest::Delay;
+use super::Delay;
 
 /// How an agent's last turn ended. It is kept for the agent's own person until the next turn.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LastWords {
     /// The model's last text, or the error.
     pub text: PeerText,
@@ -34,7 +33,6 @@ impl LastWords {
 /// The messages to one person that the relay has not accepted for over a minute.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[non_exhaustive]
 pub struct StuckMail {
     /// Their recipient.
     pub to: PersonId,

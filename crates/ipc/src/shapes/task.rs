@@ -106,8 +106,8 @@ impl TaskStatus {
                     .members()
                     .get("metadata")
                     .and_then(|metadata| metadata[Self::CANCEL_PENDING_KEY].as_bool());
-                stated
-                    .unwrap_or_else(|| crate::older_versions::says_cancel_pending(&message.text()))
+                // A record that was stored before 0.6.0 has only the text.
+                stated.unwrap_or_else(|| message.text().ends_with(Self::CANCEL_PENDING))
             })
     }
 }

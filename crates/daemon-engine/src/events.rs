@@ -325,6 +325,8 @@ log_events! {
     HostedRelayEnded "host.relay_ended" Warn { seconds: u64 }
     /// The home was deleted, so the daemon stops.
     HomeGone "home.gone" Warn {}
+    /// Another version has replaced the daemon's program. The daemon restarts into it, unless the outcome says why not.
+    ProgramReplaced "program.replaced" Info { outcome: &'static str }
     /// The outcome of giving the relay the ticket with which it can wake this daemon's host.
     WakeArmed "wake.armed" Info { outcome: &'static str }
     /// The relay was asked to delete the wake ticket.

@@ -7,7 +7,7 @@ pub mod reviews;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
+use messaging_ipc::methods::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use serde_json::{Value, json};
 

@@ -281,10 +281,10 @@ impl HostingSim {
         let pin = Hash::from_bytes(&messaging_core::random::bytes(&mut self.rng));
 
         self.host = person;
-        self.line = json!({"relayKey": pin, "params": {"relay": url}});
+        self.line = json!({"relayKey": pin, "relay": url});
         self.unmoved =
             self.devices.into_iter().flatten().filter(|other| *other != device).collect();
-        self.team.must(device, "team.setPinnedRelay", self.line.clone());
+        self.team.must(device, "team.setRelay", self.line.clone());
     }
 
     /// Has these people stop their own relay, and run the host's line. A refusal leaves a device unmoved.
@@ -295,9 +295,7 @@ impl HostingSim {
                 continue;
             };
             self.team.world.stop_hosting(device);
-            if self.team.call(device, "team.setPinnedRelay", self.line.clone())["result"]
-                .is_object()
-            {
+            if self.team.call(device, "team.setRelay", self.line.clone())["result"].is_object() {
                 self.unmoved.retain(|other| *other != device);
             }
             self.team.advance(3_000);

@@ -2,7 +2,7 @@
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::{PersonId, SessionName};
-use messaging_ipc::agent_list::ExchangeDirection;
+use messaging_ipc::methods::agent_list::ExchangeDirection;
 use messaging_store::StoreError;
 
 use super::AccessRules;

@@ -9,8 +9,7 @@
 
 use messaging_core::consent::{ConsentClass, Subject};
 use messaging_core::ids::{PersonId, SessionName, Ulid};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::REPLY_EXTENSION;
+use messaging_ipc::shapes::{HoldCause, REPLY_EXTENSION};
 use messaging_store::StoreError;
 
 use super::share_list::last_departure;

@@ -9,7 +9,7 @@ use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::json;
 use messaging_core::payload::MessagePayload;
 use messaging_core::time::Ms;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;

@@ -5,8 +5,8 @@ use messaging_core::code::Code;
 use messaging_core::history::signal_data;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::agent_list::ExchangeDirection;
 use messaging_ipc::error::{Reason, Refusal};
+use messaging_ipc::methods::agent_list::ExchangeDirection;
 use messaging_ipc::shapes::TaskRole;
 
 use super::{AccessResult, AccessRules, Flow, Permit};

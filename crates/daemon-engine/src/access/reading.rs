@@ -12,8 +12,7 @@ use messaging_core::ids::SessionAddress;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::{DelegationSummary, TaskRole};
+use messaging_ipc::shapes::{DelegationSummary, HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 

@@ -6,8 +6,8 @@
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{MachineId, PersonId, Ulid};
+use messaging_ipc::methods::why::WhyRefusal;
 use messaging_ipc::shapes::TaskRole;
-use messaging_ipc::why::WhyRefusal;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
 use super::AccessRules;

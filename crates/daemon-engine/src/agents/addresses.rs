@@ -55,7 +55,7 @@ impl KnownSession<'_> {
 
     /// Whether the session is an offer, which accepts only tasks.
     pub(crate) fn is_offer(&self) -> bool {
-        self.session.client.as_str() == messaging_ipc::params::offer::OFFER_CLIENT
+        self.session.client.as_str() == messaging_ipc::methods::offer::OFFER_CLIENT
     }
 
     /// Whether a wake request from this device's person would wake the session. `chain` lists the

@@ -11,9 +11,8 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::search::{fold, unfolded_offset};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{Held, HeldPage};
 use messaging_ipc::line::LINE_BYTES;
-use messaging_ipc::results::archive::{HeldMail, MailHits};
+use messaging_ipc::methods::archive::{Held, HeldMail, HeldPage, MailHits};
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::Direction;
 use messaging_store::{StoreError, StoreReader, StoreTx};
@@ -129,9 +128,10 @@ pub(crate) fn page(
         }
         from = Some(place);
     }
-    let mut page = HeldPage::default();
-    page.entries = entries;
-    page.cursor = if is_page_full { encode_cursor(from.as_ref()) } else { None };
+    let page = HeldPage {
+        entries,
+        cursor: if is_page_full { encode_cursor(from.as_ref()) } else { None },
+    };
     Ok(page)
 }
 

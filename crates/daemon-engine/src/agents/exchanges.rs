@@ -23,9 +23,8 @@ use std::collections::BTreeMap;
 
 use messaging_core::limits::HELD_PER_SENDER;
 use messaging_core::presence::Activity;
-use messaging_ipc::exchange::{ExchangeState, OpenExchange};
-use messaging_ipc::shapes::Direction;
-use messaging_ipc::shapes::REPLY_EXTENSION;
+use messaging_ipc::methods::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::shapes::{Direction, REPLY_EXTENSION};
 use messaging_store::StoreError;
 use serde_json::Value;
 

@@ -6,10 +6,9 @@
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::limits::TTL_MS;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::latest::{HeldAsk, HoldReasons, RequestView};
+use messaging_ipc::methods::held::HeldOutcome;
 use messaging_ipc::scalars::List;
-use messaging_ipc::shapes::{Content, Part};
+use messaging_ipc::shapes::{Content, HeldAsk, HoldReasons, Part, RequestView};
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -143,12 +142,14 @@ fn text_of(part: &Part) -> Option<&str> {
 /// Shows a held message among the requests.
 pub(crate) fn as_request(own: &RealmDevice, held: HeldSend) -> RequestView {
     let HeldSend { id, agent, at, summary, .. } = held;
-    let mut reasons = HoldReasons::default();
-    reasons.cause = Some(summary.cause);
-    reasons.outgoing_to = Some(summary.recipient.into());
-    reasons.headless = summary.is_headless;
+    let reasons = HoldReasons {
+        cause: Some(summary.cause),
+        outgoing_to: Some(summary.recipient.into()),
+        headless: summary.is_headless,
+        ..HoldReasons::default()
+    };
 
-    let request = messaging_ipc::shapes::HeldAsk {
+    let request = HeldAsk {
         id,
         person: own.person.clone(),
         device: own.machine,
@@ -158,13 +159,14 @@ pub(crate) fn as_request(own: &RealmDevice, held: HeldSend) -> RequestView {
         agent,
         preview: summary.preview.into(),
         flags: Vec::new(),
-        reason: None,
+        reason: reasons.describe(),
         held_at: at,
         exp: at.plus(TTL_MS),
         chain: None,
+        hold: Box::new(reasons),
     };
     let kind = if summary.new_task.is_some() { ItemKind::Task } else { ItemKind::Message };
-    request_view(kind, HeldAsk::new(request, reasons))
+    request_view(kind, request)
 }
 
 /// Ends a message's wait, and tells its agent. `edited` is the call that was made instead, if the person changed it.

@@ -15,8 +15,8 @@ use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_core::limits::TTL_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::methods::held::HeldOutcome;
+use messaging_ipc::methods::news::NewsEntry;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{InboxItem, TaskRole, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
@@ -292,7 +292,7 @@ fn entry_from_row(
                 return Ok(None);
             }
             let consent = rules.class_of_device(&line.person, &line.device)?;
-            Ok(Some(NewsEntry::Line { line: chats::to_chat_line(line, room).released, consent }))
+            Ok(Some(NewsEntry::Line { line: chats::to_chat_line(line, room), consent }))
         }
     }
 }

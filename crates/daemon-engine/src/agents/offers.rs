@@ -8,7 +8,7 @@
 use messaging_core::ids::{MachineId, SessionName};
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::results::offer::{OfferTask, OfferTasks};
+use messaging_ipc::methods::offer::{OfferTask, OfferTasks};
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};

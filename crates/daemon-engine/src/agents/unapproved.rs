@@ -3,7 +3,7 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::limits::HELD_TOTAL;
-use messaging_ipc::exchange::ExchangeState;
+use messaging_ipc::methods::exchange::ExchangeState;
 use messaging_store::StoreError;
 
 use super::exchanges;

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use messaging_core::ids::Ulid;
 use messaging_core::presence::Tier;
 use messaging_core::time::{Mono, Now};
-use messaging_ipc::params::session::Host;
+use messaging_ipc::methods::session::Host;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 use serde::Deserialize as _;
 

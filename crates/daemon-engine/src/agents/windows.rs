@@ -11,9 +11,9 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::window::{FormChoice, LineTiming, WindowDisplay};
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::window::{FormChoice, LineTiming, WindowDisplay};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 

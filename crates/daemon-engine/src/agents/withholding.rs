@@ -22,8 +22,7 @@ use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::receipt::Receipt;
 use messaging_core::stage::Stage;
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::{A2aObject, TaskRole, TypedIn};
+use messaging_ipc::shapes::{A2aObject, HoldCause, TaskRole, TypedIn};
 use messaging_store::StoreError;
 use serde_json::Value;
 

@@ -17,7 +17,7 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::receipt::Receipt;
 use messaging_core::task::TaskState;
 use messaging_core::time::Mono;
-use messaging_ipc::params::worker::End;
+use messaging_ipc::methods::worker::End;
 use messaging_ipc::shapes::{EndReason, Observed, Worker, WorkerResult, WorkerScope, WorkerState};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::json;

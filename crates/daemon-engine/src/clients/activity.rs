@@ -7,7 +7,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::secrets;
 use messaging_core::time::Ms;
-use messaging_ipc::params::activity::Digest;
+use messaging_ipc::methods::activity::Digest;
 use messaging_ipc::shapes::{Activity, ActivityState, TmuxPane};
 
 use crate::store::sessions::SessionId;

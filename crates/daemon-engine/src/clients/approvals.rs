@@ -9,12 +9,10 @@ use std::collections::{BTreeMap, VecDeque};
 use messaging_core::ids::Ulid;
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::held::CONFIRM_TOOL;
-use messaging_ipc::latest::{self, Approval};
-use messaging_ipc::params::activity::{Dialog, Digest};
-use messaging_ipc::results::activity::Decision;
+use messaging_ipc::methods::activity::{Decision, Dialog, Digest};
+use messaging_ipc::methods::held::CONFIRM_TOOL;
 use messaging_ipc::scalars::Str;
-use messaging_ipc::shapes::{Activity, ActivityState, Sample};
+use messaging_ipc::shapes::{Activity, ActivityState, Approval, Sample};
 use messaging_store::PendingEffects;
 
 use super::activity::ToolCall;
@@ -91,13 +89,11 @@ pub(crate) fn build_decision(
     allow: bool,
     reason: Option<Str<1, 2_000>>,
     answers: &[Str<1, 2_000>],
-) -> latest::Decision {
+) -> Decision {
     if !allow {
-        return Decision::Deny { reason: reason.map(Str::into_string) }.into();
+        return Decision::Deny { reason: reason.map(Str::into_string) };
     }
-    let mut decision = latest::Decision::from(Decision::Allow);
-    decision.answers = answers.iter().map(|answer| answer.as_str().to_owned()).collect();
-    decision
+    Decision::Allow { answers: answers.iter().map(|answer| answer.as_str().to_owned()).collect() }
 }
 
 /// Checks that an allow has one answer for each of a prompt's questions.
@@ -114,7 +110,7 @@ pub(crate) fn check_answers(view: &Approval, allow: bool, answers: usize) -> Res
 impl PendingPrompt {
     /// Answers the waiting hook. After that, the prompt can be listed but not answered through the
     /// daemon.
-    fn answer_hook(&mut self, cx: &mut TurnContext<'_, '_>, decision: &latest::Decision) {
+    fn answer_hook(&mut self, cx: &mut TurnContext<'_, '_>, decision: &Decision) {
         if let Some((reply, _)) = self.waiter.take() {
             reply.send_result(cx, decision);
         }
@@ -181,15 +177,10 @@ impl PermissionPrompts {
     }
 
     /// Gives a prompt's hook the person's decision.
-    pub(crate) fn answer(
-        &mut self,
-        cx: &mut TurnContext<'_, '_>,
-        id: Ulid,
-        decision: &latest::Decision,
-    ) {
+    pub(crate) fn answer(&mut self, cx: &mut TurnContext<'_, '_>, id: Ulid, decision: &Decision) {
         for mut prompt in self.remove_matching(|prompt| prompt.view.id == id) {
             prompt.answer_hook(cx, decision);
-            if prompt.is_workers && decision.released != Decision::Allow {
+            if prompt.is_workers && !matches!(decision, Decision::Allow { .. }) {
                 self.workers
                     .entry(prompt.session)
                     .or_default()
@@ -204,7 +195,7 @@ impl PermissionPrompts {
         let is_confirmation =
             |prompt: &PendingPrompt| prompt.session == session && prompt.is_confirmation();
         for mut prompt in self.remove_matching(is_confirmation) {
-            prompt.answer_hook(cx, &Decision::Allow.into());
+            prompt.answer_hook(cx, &Decision::Allow { answers: Vec::new() });
         }
     }
 
@@ -231,7 +222,7 @@ impl PermissionPrompts {
         is_over: impl Fn(&PendingPrompt) -> bool,
     ) {
         for mut prompt in self.remove_matching(is_over) {
-            prompt.answer_hook(cx, &Decision::None.into());
+            prompt.answer_hook(cx, &Decision::None);
         }
     }
 
@@ -281,7 +272,7 @@ impl PermissionPrompts {
         for prompt in
             self.open.iter_mut().filter(|prompt| prompt.waiter.is_some() && is_late(prompt))
         {
-            prompt.answer_hook(cx, &Decision::None.into());
+            prompt.answer_hook(cx, &Decision::None);
             self.version += 1;
             if prompt.is_workers {
                 let history = self.workers.entry(prompt.session).or_default();

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::time::Mono;
-use messaging_ipc::params::activity::MOST_EDITS;
+use messaging_ipc::methods::activity::MOST_EDITS;
 use messaging_ipc::shapes::{Change, Collision, Edit};
 
 use crate::store::sessions::SessionId;

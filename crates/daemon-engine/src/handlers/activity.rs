@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::peek::{self, SHOWN_CHARS};
-use messaging_ipc::exchange::ExchangeState;
-use messaging_ipc::latest::Activities;
-use messaging_ipc::params::activity::{ActivityEvent, ReportActivity};
+use messaging_ipc::methods::activity::{
+    Activities, ActivityEvent, Attention, ReportActivity, Reported,
+};
+use messaging_ipc::methods::exchange::ExchangeState;
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::activity::{Attention, Reported};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Activity;
 use messaging_store::StoreReader;
@@ -85,7 +85,6 @@ pub(super) fn report(
                 engine.activities.restart_state_timer(session, cx.wall());
             }
         }
-        _ => {}
     }
 
     if params.take_collisions {
@@ -149,7 +148,7 @@ pub(super) fn attention(
     }
     response.overlaps = edits::overlapping_edits(cx.tx)?;
     response.unconfirmed = confirming::waiting(&engine.rules(cx))?;
-    response.exchanges = Some(exchanges::list(engine, cx)?);
+    response.exchanges = exchanges::list(engine, cx)?;
     for DeliveredRequest { item, is_seen, exchange } in
         exchanges::delivered_requests(engine, cx, OpenRequestFilter::All)?
     {

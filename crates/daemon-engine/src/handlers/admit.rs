@@ -5,11 +5,11 @@ use messaging_core::code::Code;
 use messaging_core::keys::Identity;
 use messaging_core::roster::{Member as RosterMember, Op, Role, Roster};
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest::WithKey;
+use messaging_ipc::methods::device::Wait;
+use messaging_ipc::methods::team::{
+    Add, Claimed, OneMachine, OneMember, Pair, PairCancelled, Paired, Prepared,
+};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::Wait;
-use messaging_ipc::params::team::{Add, OneMachine, Pair};
-use messaging_ipc::results::team::{Claimed, OneMember, PairCancelled, Paired, Prepared};
 
 use super::team::{refuse_if_restored, require_admin_and_relay, require_member, roster};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -38,27 +38,9 @@ pub(super) fn pair(
     call: &IpcCallContext,
     params: Pair,
 ) -> HandlerResult<Paired> {
-    let Pair { relay, team, person, label } = params;
-    let membership =
-        RequestedMembership { relay, relay_access: RelayAccess::default(), team, person, label };
-    Ok(respond_now_or_later(flows::pair(engine, cx, call.reply.clone(), membership)?))
-}
-
-/// Like `pair`, for a relay with a pinned key.
-pub(super) fn pair_pinned(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
-    WithKey { relay_key, route, params, .. }: WithKey<Pair>,
-) -> HandlerResult<Paired> {
-    let Pair { relay, team, person, label } = params;
-    let membership = RequestedMembership {
-        relay,
-        relay_access: RelayAccess { key: Some(relay_key), route },
-        team,
-        person,
-        label,
-    };
+    let Pair { relay, team, person, label, relay_key, route } = params;
+    let relay_access = RelayAccess { key: relay_key, route };
+    let membership = RequestedMembership { relay, relay_access, team, person, label };
     Ok(respond_now_or_later(flows::pair(engine, cx, call.reply.clone(), membership)?))
 }
 

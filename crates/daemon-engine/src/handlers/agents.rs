@@ -6,14 +6,15 @@ use std::cmp::Reverse;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
 use messaging_core::presence::Activity;
-use messaging_ipc::exchange::DismissOutcomes;
-use messaging_ipc::latest::{self, Agents};
+use messaging_ipc::methods::archive::HeldMail;
+use messaging_ipc::methods::exchange::DismissOutcomes;
+use messaging_ipc::methods::people::{
+    AgentConversation, AgentRead, AgentState, AgentView, Agents, DescribeAgent, ListAgents,
+    OneMessage, ReadAgent,
+};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::people::{DescribeAgent, OneMessage, ReadAgent};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::archive::HeldMail;
-use messaging_ipc::results::people::{AgentConversation, AgentRead, AgentState, AgentView};
 use messaging_ipc::scalars::{Conversation, True};
+use messaging_ipc::shapes::Done;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -30,7 +31,7 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
-    params: latest::ListAgents,
+    params: ListAgents,
 ) -> HandlerResult<Agents> {
     let mut response = Agents::default();
     let rows =
@@ -41,8 +42,7 @@ pub(super) fn list(
     }
 
     for row in rows.into_iter().filter(|row| !row.is_guest) {
-        let mut agent =
-            latest::AgentView::from(view(cx.tx, &row, engine.waiters.has_waiter(row.id))?);
+        let mut agent = view(cx.tx, &row, engine.waiters.has_waiter(row.id))?;
         agent.activity = super::activity::activity(engine, row.id);
         agent.last_words = crate::store::stalled::last_words(cx.tx, row.id)?;
         let pause_ms = engine.waiters.pause_ms(row.id, cx.mono());
@@ -79,6 +79,9 @@ fn view(view: &StoreReader<'_>, row: &SessionRow, wakes: bool) -> Result<AgentVi
         parent: parent.map(|parent| parent.name),
         worker: row.tree.is_worker.then_some(True),
         groups: groups::list_for_session(view, row.id)?,
+        activity: None,
+        last_words: None,
+        wakes_resume_at: None,
     })
 }
 
@@ -175,7 +178,7 @@ pub(super) fn describe(
 
     let session = sessions::by_name(cx.tx, &params.agent)?.filter(|row| !row.is_guest);
     let session = session.ok_or_else(|| super::not_found("this device has no such agent"))?;
-    if session.agent.as_str() == messaging_ipc::share::CLIENT_KIND {
+    if session.agent.as_str() == messaging_ipc::methods::share::CLIENT_KIND {
         return Err(invalid_field_error(
             "agent",
             "that address is a share, which `messaging share --about` describes",

@@ -7,11 +7,10 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::answer::{EarlierAnswer, QueuedAnswer, ReplyToRequest};
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::held::{DraftBasis, SubmitDraft, SubmittedDraft};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::TaskRole;
+use messaging_ipc::methods::answer::{EarlierAnswer, QueuedAnswer, ReplyToRequest};
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::held::{DraftBasis, SubmitDraft, SubmittedDraft};
+use messaging_ipc::shapes::{HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
@@ -178,10 +177,11 @@ pub(super) fn send_answer(
     crate::process::restore::mail::clear_alert_if_done(cx)?;
     cx.mark_session_changed(author.id);
 
-    let mut result = QueuedAnswer::default();
-    result.judged = item.task_id.is_none()
-        && judge_for_person(&engine.rules(cx), &item.from_person)
-            .is_some_and(|judge| judge.enforces);
+    let result = QueuedAnswer {
+        judged: item.task_id.is_none()
+            && judge_for_person(&engine.rules(cx), &item.from_person)
+                .is_some_and(|judge| judge.enforces),
+    };
     Ok(result)
 }
 
@@ -249,10 +249,12 @@ pub(super) fn earlier_answers(
             .transpose()?
             .flatten();
 
-        let mut earlier = EarlierAnswer::default();
-        earlier.question = text_of(inbox::message(view, &Permit::for_person(&item))?);
-        earlier.answer =
-            text_of(sent_text::get(view, &id)?.or(task.map(|task| task.status["message"].clone())));
+        let earlier = EarlierAnswer {
+            question: text_of(inbox::message(view, &Permit::for_person(&item))?),
+            answer: text_of(
+                sent_text::get(view, &id)?.or(task.map(|task| task.status["message"].clone())),
+            ),
+        };
         answers.insert(0, earlier);
         replied_to = item.reply_to;
     }

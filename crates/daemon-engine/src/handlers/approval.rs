@@ -2,11 +2,12 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::{self, AnswerApproval, Approval, Approvals, AskApproval};
+use messaging_ipc::methods::activity::{
+    AnswerApproval, Approvals, AskApproval, Decision, Dialog, INPUT_BYTES, MOST_WAIT_SECONDS,
+    SetAway,
+};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::activity::{Dialog, INPUT_BYTES, MOST_WAIT_SECONDS, SetAway};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::activity::Decision;
+use messaging_ipc::shapes::{Approval, Done};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
@@ -32,12 +33,12 @@ pub(super) fn ask(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: AskApproval,
-) -> HandlerResult<latest::Decision> {
+) -> HandlerResult<Decision> {
     let agent = find_agent_by_key(engine, cx.tx, &params.key)?;
     if engine.approvals.open().iter().filter(|prompt| prompt.session == agent.id).count()
         >= PER_AGENT
     {
-        return Ok(HandlerResponse::Now(Decision::None.into()));
+        return Ok(HandlerResponse::Now(Decision::None));
     }
     let is_workers = agent.tree.is_worker;
     let dialog = if is_workers { Dialog::Never } else { params.dialog };
@@ -61,7 +62,7 @@ pub(super) fn ask(
     let detail =
         if engine.home.own_keys.contains_key(detail.as_bytes()) { "[redacted]" } else { detail };
     let tool_call = ToolCall::new(&params.tool, detail, params.digest);
-    let mut view = Approval::from(messaging_ipc::shapes::Approval {
+    let mut view = messaging_ipc::shapes::Approval {
         id: cx.ulid(),
         agent: agent.name,
         device: engine.home.machine,
@@ -76,9 +77,10 @@ pub(super) fn ask(
         in_terminal: !should_wait || dialog == Dialog::Meanwhile,
         unsandboxed: params.unsandboxed,
         input: input.unwrap_or(Value::Null),
-    });
-    view.real_paths = params.real_paths.iter().map(|path| path.as_str().into()).collect();
-    view.task_title = if is_workers { agent.title.map(Into::into) } else { None };
+        real_paths: params.real_paths.iter().map(|path| path.as_str().into()).collect(),
+        task_title: if is_workers { agent.title.map(Into::into) } else { None },
+        can_always: false,
+    };
 
     let repeatable = match workers::get(cx.tx, agent.id)? {
         Some(worker) if !params.report_only => AllowedCall::of(&worker, &view),
@@ -87,7 +89,7 @@ pub(super) fn ask(
     if let Some(repeated) = &repeatable
         && allowed_calls::all(cx.tx)?.contains(repeated)
     {
-        return Ok(HandlerResponse::Now(Decision::Allow.into()));
+        return Ok(HandlerResponse::Now(Decision::Allow { answers: Vec::new() }));
     }
     view.can_always = view.can_allow && repeatable.is_some();
 
@@ -104,7 +106,7 @@ pub(super) fn ask(
     Ok(if should_wait {
         HandlerResponse::Later
     } else {
-        HandlerResponse::Now(Decision::None.into())
+        HandlerResponse::Now(Decision::None)
     })
 }
 
@@ -232,7 +234,7 @@ fn allow_always(
     let identical_prompts =
         open_prompts.iter().filter(|prompt| prompt.repeatable.as_ref() == Some(allowed));
     for id in identical_prompts.map(|prompt| prompt.view.id).collect::<Vec<_>>() {
-        engine.approvals.answer(cx, id, &Decision::Allow.into());
+        engine.approvals.answer(cx, id, &Decision::Allow { answers: Vec::new() });
     }
     Ok(HandlerResponse::Now(Done::OK))
 }

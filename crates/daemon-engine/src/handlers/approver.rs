@@ -2,9 +2,8 @@
 //! Spec: §6.11
 
 use messaging_core::code::Code;
+use messaging_ipc::methods::activity::{Approver, Approvers, SetApprover};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::activity::SetApprover;
-use messaging_ipc::results::activity::{Approver, Approvers};
 use messaging_ipc::shapes::TypedIn;
 
 use super::device::check_is_own;

@@ -1,8 +1,7 @@
 //! `card.get`.
 //! Spec: §6.9 "Cards on the daemon", §8.2
 
-use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::results::people::CardAsked;
+use messaging_ipc::methods::people::{CardAsked, OnePerson};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::engine::DaemonEngine;

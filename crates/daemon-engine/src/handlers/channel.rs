@@ -3,10 +3,11 @@
 //! Spec: §6.8, §8.2 "Chats"
 
 use messaging_core::ids::{ChannelName, PersonId};
-use messaging_ipc::params::channel::{Create, Members, OneChannel, RenameChannel, Repair};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::conv::ChannelChanged;
+use messaging_ipc::methods::channel::{
+    ChannelChanged, Create, Members, OneChannel, RenameChannel, Repair,
+};
 use messaging_ipc::scalars::Room;
+use messaging_ipc::shapes::Done;
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::bounded::List;
 use messaging_core::ids::SessionName;
-use messaging_ipc::params::activity::{ConfirmCollisions, Confirmed, ListEdits, MOST_EDITS};
-use messaging_ipc::results::activity::{Edits, Overlap, Refusals};
+use messaging_ipc::methods::activity::{
+    ConfirmCollisions, Confirmed, Edits, ListEdits, MOST_EDITS, Overlap, Refusals,
+};
 use messaging_ipc::shapes::{Change, Collision, Edit};
 use messaging_store::StoreError;
 
@@ -122,7 +123,7 @@ pub(super) fn files(
     if let Some(agent) = &params.agent {
         sessions::by_name(cx.tx, agent)?.ok_or_else(|| unknown_name("agent", agent))?;
     }
-    let mut response = Edits::default();
-    response.edits = edits::latest(cx.tx, params.agent.as_ref().map(SessionName::as_str))?;
+    let response =
+        Edits { edits: edits::latest(cx.tx, params.agent.as_ref().map(SessionName::as_str))? };
     Ok(HandlerResponse::Now(response))
 }

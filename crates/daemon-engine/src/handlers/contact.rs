@@ -4,8 +4,9 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
-use messaging_ipc::params::people::{ContactPreview, ContactRequest};
-use messaging_ipc::results::people::{ContactFound, ContactRequested};
+use messaging_ipc::methods::people::{
+    ContactFound, ContactPreview, ContactRequest, ContactRequested,
+};
 use messaging_ipc::scalars::{Email, Room};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error, not_found};

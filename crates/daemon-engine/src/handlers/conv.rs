@@ -4,13 +4,12 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::{
-    ChatLine, ConvPage, Conversations, ListConversations, MarkRead, OneLine, Read, Subscribe,
+use messaging_ipc::methods::conv::{
+    ConvPage, ConvSubscribed, Conversations, ListConversations, MarkRead, OneLine, PageCursor,
+    Read, ReadState, Subscribe,
 };
-use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::results::conv::{ConvSubscribed, ReadState};
 use messaging_ipc::scalars::Conversation;
-use messaging_ipc::shapes::{ConvEntry, ConversationView, Direction};
+use messaging_ipc::shapes::{ChatLine, ConvEntry, ConversationView, Direction};
 use messaging_store::StoreError;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -123,19 +122,20 @@ pub(super) fn list(
     let is_host = matches!(call.access, CallAuthorization::Host { .. });
     let tables = shown_tables(engine, call, params.copies)?;
 
-    let mut result = Conversations::default();
-    result.conversations = with_read_lock(cx.tx, || {
-        let filled_tables = lines::without_empty_copies(cx.tx, tables)?;
-        let mut views = Vec::new();
-        for view in chats::conversations(cx.tx, tables, params.limit.as_usize())? {
-            let mut view = if is_host { redact_for_host(view) } else { view }.into();
-            if params.copies && !is_host {
-                chats::add_details(&engine.realm, cx.tx, filled_tables, &mut view)?;
+    let result = Conversations {
+        conversations: with_read_lock(cx.tx, || {
+            let filled_tables = lines::without_empty_copies(cx.tx, tables)?;
+            let mut views = Vec::new();
+            for view in chats::conversations(cx.tx, tables, params.limit.as_usize())? {
+                let mut view = if is_host { redact_for_host(view) } else { view };
+                if params.copies && !is_host {
+                    chats::add_details(&engine.realm, cx.tx, filled_tables, &mut view)?;
+                }
+                views.push(view);
             }
-            views.push(view);
-        }
-        Ok(views)
-    })?;
+            Ok(views)
+        })?,
+    };
     Ok(HandlerResponse::Now(result))
 }
 
@@ -154,6 +154,9 @@ fn redact_for_host(view: ConversationView) -> ConversationView {
         name: None,
         persons: None,
         creator: None,
+        last: None,
+        disputed: Vec::new(),
+        removed: Vec::new(),
     }
 }
 

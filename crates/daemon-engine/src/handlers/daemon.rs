@@ -1,13 +1,10 @@
 //! `daemon.*`.
 //! Spec: §8.2, §8.1
 
-use messaging_ipc::latest::{DaemonStatus, Encryption};
+use messaging_ipc::methods::daemon::{Snapshot, Snapshotted, Stopping};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::daemon::Snapshot;
-use messaging_ipc::results::Done;
-use messaging_ipc::results::daemon::{Snapshotted, Stopping};
 use messaging_ipc::scalars::True;
-use messaging_ipc::shapes::DaemonHealth;
+use messaging_ipc::shapes::{DaemonHealth, DaemonStatus, Done, Encryption};
 use messaging_store::StoreReader;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
@@ -27,7 +24,7 @@ pub(super) fn status(
     _: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<DaemonStatus> {
-    let mut status = DaemonStatus::from(status::daemon_status(engine, cx.wall()));
+    let mut status = status::daemon_status(engine, cx.wall());
     status.twin_since = engine.link.duplicate_since(cx.mono());
     status.key_revoked = engine.is_own_key_revoked().then_some(True);
     if let Some(judge) = &engine.config.judge {

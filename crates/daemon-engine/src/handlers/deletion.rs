@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::deletion::{
+use messaging_ipc::methods::deletion::{
     ClearChat, Deletion, FindMessages, FoundMessages, OneMessage, Withdrawal, WithdrawalState,
 };
 use messaging_ipc::scalars::Room;

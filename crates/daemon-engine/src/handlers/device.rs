@@ -7,12 +7,10 @@ mod remove;
 
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
+use messaging_ipc::methods::device::{Bind, Bound, ConfirmDevice, Devices, OwnKind};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Bind, ConfirmDevice, OwnKind};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::device::{Bound, Devices};
 use messaging_ipc::scalars::True;
-use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView};
+use messaging_ipc::shapes::{DeviceKind, DeviceStatus, DeviceView, Done};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::engine::DaemonEngine;

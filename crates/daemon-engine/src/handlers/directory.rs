@@ -3,8 +3,7 @@
 
 mod erase;
 
-use messaging_ipc::params::directory::{Find, Join};
-use messaging_ipc::results::directory::Directory;
+use messaging_ipc::methods::directory::{Directory, Find, Join};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;

@@ -2,11 +2,10 @@
 //! Spec: §8.2 "Strict params", "Two sockets"
 
 use messaging_core::code::Code;
-use messaging_ipc::current::call::{self, Call as Typed};
+use messaging_ipc::call::{self, Call as Typed};
 use messaging_ipc::error::{AGENT_METHODS_ONLY, Reason, Refusal};
 use messaging_ipc::for_each_method;
-use messaging_ipc::methods::Class;
-use messaging_ipc::methods::{Caller, CredentialScan, KeyScope, Method, RealmRule};
+use messaging_ipc::methods::{Caller, Class, CredentialScan, KeyScope, Method, RealmRule};
 use messaging_ipc::params::{self, Params};
 use messaging_ipc::request::Request;
 use messaging_ipc::scalars::SessionKey;

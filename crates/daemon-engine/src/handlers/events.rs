@@ -2,7 +2,7 @@
 //! Spec: §8.2
 
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::Done;
+use messaging_ipc::shapes::Done;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;

@@ -7,12 +7,13 @@ use messaging_core::ids::PersonId;
 use messaging_core::keys::fingerprint;
 use messaging_core::limits::TRUST_DEFAULT_MS;
 use messaging_core::time::Ms;
-use messaging_ipc::agent_list::{AgentList, AgentLists};
-use messaging_ipc::held::{SendGrant, SetSendGrant};
+use messaging_ipc::methods::agent_list::{AgentList, AgentLists};
+use messaging_ipc::methods::consent::{
+    GrantPreview, GrantSet, Grants, ListGrants, SetGrant, Subject as Named,
+};
+use messaging_ipc::methods::held::{SendGrant, SetSendGrant};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject as Named};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::request::{GrantPreview, GrantSet, Grants};
+use messaging_ipc::shapes::Done;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
@@ -166,8 +167,7 @@ pub(super) fn list_agents(
     _: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<AgentLists> {
-    let mut result = AgentLists::default();
-    result.lists = agent_lists::all(cx.tx)?;
+    let result = AgentLists { lists: agent_lists::all(cx.tx)? };
     Ok(HandlerResponse::Now(result))
 }
 

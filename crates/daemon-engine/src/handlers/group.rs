@@ -5,9 +5,10 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionAddress};
 use messaging_ipc::error::Refusal;
+use messaging_ipc::methods::group::{
+    ChangeGroup, GROUPS_PER_AGENT, Group, GroupAction, Groups, Recipients, Resolve,
+};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
-use messaging_ipc::results::group::{Group, Groups, Recipients};
 use messaging_ipc::scalars::Broadcast;
 use messaging_store::{StoreError, StoreReader};
 

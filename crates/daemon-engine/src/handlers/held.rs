@@ -10,11 +10,10 @@ mod release;
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::limits::{HELD_PER_SENDER, HELD_TOTAL};
-use messaging_ipc::held::{ConfirmHeld, GetHeld, HeldText, ModelRun};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::params::msg::Send;
-use messaging_ipc::results::Done;
+use messaging_ipc::methods::held::{ConfirmHeld, GetHeld, HeldText, ModelRun};
+use messaging_ipc::methods::msg::Send;
 use messaging_ipc::scalars::SessionKey;
+use messaging_ipc::shapes::{Done, HoldCause};
 use messaging_store::{StoreError, StoreReader};
 
 pub(super) use self::release::{answer, preview, release};

@@ -2,9 +2,8 @@
 //! Spec: §6.8 "Linked devices"
 
 use messaging_core::code::Code;
+use messaging_ipc::methods::history::{HistoryLink, HistoryLinks, SetLink};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::history::SetLink;
-use messaging_ipc::results::history::{HistoryLink, HistoryLinks};
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};

@@ -4,7 +4,7 @@
 mod replace;
 
 use messaging_core::code::Code;
-use messaging_ipc::results::identity::Rotated;
+use messaging_ipc::methods::identity::Rotated;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
@@ -20,7 +20,7 @@ pub(super) fn rotate_enc(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: messaging_ipc::latest::RotateEnc,
+    params: messaging_ipc::methods::identity::RotateEnc,
 ) -> HandlerResult<Rotated> {
     if params.restored {
         require_restored_and_synced(engine, cx)?;

@@ -5,8 +5,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::receipt::ReceiptStage;
 use messaging_ipc::error::Reason;
-use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
-use messaging_ipc::results::inbox::{Acked, InboxEntry, InboxPage};
+use messaging_ipc::methods::inbox::{
+    Ack, AckStage, Acked, GetItem, InboxEntry, InboxPage, ListItems,
+};
 use messaging_ipc::shapes::A2aObject;
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;

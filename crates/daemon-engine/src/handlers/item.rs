@@ -4,8 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::receipt::ReceiptStage;
-use messaging_ipc::params::inbox::ReadItem;
-use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::shapes::{InboxItem, InboxStage, StageAt};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, inbox};

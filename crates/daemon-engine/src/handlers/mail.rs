@@ -2,9 +2,7 @@
 //! implementation.
 //! Spec: §8.2
 
-use messaging_ipc::latest::{ExportMail, HeldPage};
-use messaging_ipc::params::archive::SearchMail;
-use messaging_ipc::results::archive::MailHits;
+use messaging_ipc::methods::archive::{ExportMail, HeldPage, MailHits, SearchMail};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::agents::archive;

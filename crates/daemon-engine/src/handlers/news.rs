@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::receipt::ReceiptStage;
-use messaging_ipc::latest;
-use messaging_ipc::params::news::{AckNews, Dismiss, ListNews, SettleNews};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::news::{NewsEntry, NewsMark, NewsPage, Waited};
+use messaging_ipc::methods::news::{
+    AckNews, Dismiss, ListNews, NewsEntry, NewsMark, NewsPage, SettleNews, WaitForNews, Waited,
+};
 use messaging_ipc::scalars::{Email, List};
-use messaging_ipc::window::WaitOutcome;
+use messaging_ipc::shapes::Done;
 
 use super::inbox::load_session_item;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
@@ -145,10 +144,10 @@ pub(super) fn wait(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: latest::WaitForNews,
-) -> HandlerResult<WaitOutcome> {
+    params: WaitForNews,
+) -> HandlerResult<Waited> {
     let Some(session) = session_rows::by_key(cx.tx, &sessions::key_hash(&params.key)?)? else {
-        return Ok(HandlerResponse::Now(Waited::Gone.into()));
+        return Ok(HandlerResponse::Now(Waited::Gone));
     };
     // A new window's first hook often runs before its server, and so could not register.
     if params.lines.is_some() && !session.hooks && session.kept_at.or(session.closed_at).is_none() {

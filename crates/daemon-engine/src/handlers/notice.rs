@@ -2,9 +2,9 @@
 //! Spec: §8.2 "Notices"
 
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::{Notice, Notices};
-use messaging_ipc::params::notice::{AckNotices, ListNotices, Subscribe};
-use messaging_ipc::results::notice::{NoticeSubscribed, NoticesAcked};
+use messaging_ipc::methods::notice::{
+    AckNotices, ListNotices, NoticeSubscribed, Notices, NoticesAcked, Subscribe,
+};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::engine::DaemonEngine;
@@ -54,7 +54,7 @@ pub(super) fn list(
     let rows = rows::newest_unseen(cx.tx, limit)?;
     let mut response = Notices::default();
     for row in rows {
-        let mut notice = Notice::from(notices::view(engine, cx.tx, row, params.lines)?);
+        let mut notice = notices::view(engine, cx.tx, row, params.lines)?;
         notice.kind = notices::alert_kind(&notice.id);
         response.notices.push(notice);
     }

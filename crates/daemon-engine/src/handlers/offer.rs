@@ -2,12 +2,9 @@
 //! Spec: §11 "Offers"
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::ListOfferTasks;
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::params::offer::{RemoveOffer, SetOffer};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::offer::{OfferSet, OfferTasks};
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::methods::consent::Answer;
+use messaging_ipc::methods::offer::{ListOfferTasks, OfferSet, OfferTasks, RemoveOffer, SetOffer};
+use messaging_ipc::shapes::{Approved, Done};
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, unknown_name};

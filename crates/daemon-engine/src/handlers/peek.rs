@@ -5,9 +5,8 @@ use messaging_core::code::Code;
 use messaging_core::peek::{self, SHOWN_CHARS};
 use messaging_core::peer_text::PeerText;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::params::peek::{Peek, PostTurn, SetNote};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::peek::{Note, Peeked};
+use messaging_ipc::methods::peek::{Note, Peek, Peeked, PostTurn, SetNote};
+use messaging_ipc::shapes::Done;
 use messaging_store::{StoreError, StoreReader};
 
 use super::worker::{WorkerControlScope, refuse_under_host};

@@ -9,8 +9,9 @@ use messaging_core::limits::DIR_SEARCH_RESULTS;
 use messaging_core::peer_text::PeerText;
 use messaging_core::search::fold;
 use messaging_core::time::Ms;
-use messaging_ipc::params::people::{FindContacts, OnePerson, PeopleQuery, Search};
-use messaging_ipc::results::people::{FoundContacts, People, PersonDetail};
+use messaging_ipc::methods::people::{
+    FindContacts, FoundContacts, OnePerson, People, PeopleQuery, PersonDetail, Search,
+};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{
     ChangeKind, DeviceChangeView, GrantView, Person, Relation, RemovalReason,

@@ -1,12 +1,10 @@
 //! `person.*`: sends the person's chat messages, and records whether they have a window open.
 //! Spec: §8.2 "Chats", §6.8
 
-use messaging_ipc::params::conv::PersonSend;
-use messaging_ipc::params::daemon::Attached;
-use messaging_ipc::results::Done;
-use messaging_ipc::results::conv::LineSent;
+use messaging_ipc::methods::conv::{LineSent, PersonSend};
+use messaging_ipc::methods::daemon::Attached;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::Part;
+use messaging_ipc::shapes::{Done, Part};
 use serde_json::json;
 
 use super::idempotency::IdempotentCall;

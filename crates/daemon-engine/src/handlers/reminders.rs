@@ -6,10 +6,8 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
 use messaging_core::{output, secrets};
-use messaging_ipc::params::news::EndTurn;
-use messaging_ipc::results::news::TurnEnded;
-use messaging_ipc::shapes::LastWords;
-use messaging_ipc::shapes::TaskRole;
+use messaging_ipc::methods::news::{EndTurn, TurnEnded};
+use messaging_ipc::shapes::{LastWords, TaskRole};
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 

@@ -6,9 +6,10 @@ pub(super) mod delivered;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest;
-use messaging_ipc::params::consent::{AnswerRequest, GetRequest, RevokeApproval};
-use messaging_ipc::results::request::{AnswerPreview, RequestText, RevokedApprovals};
+use messaging_ipc::methods::consent::{
+    AnswerPreview, AnswerRequest, Answered, GetRequest, ListRequests, RequestText, Requests,
+    RevokeApproval, RevokedApprovals,
+};
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
@@ -35,8 +36,8 @@ pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
-    params: latest::ListRequests,
-) -> HandlerResult<latest::Requests> {
+    params: ListRequests,
+) -> HandlerResult<Requests> {
     let mut requests = Vec::new();
     for row in held::open(cx.tx, None, cx.wall())? {
         let device = row.device;
@@ -76,7 +77,7 @@ pub(super) fn list(
         }
     }
     requests.extend(suggestions::all(cx.tx)?.into_iter().map(views::suggestion));
-    Ok(HandlerResponse::Now(requests.into()))
+    Ok(HandlerResponse::Now(Requests { requests }))
 }
 
 /// Returns the full text of a message or task that awaits approval or an answer.
@@ -85,8 +86,15 @@ pub(super) fn get(
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
     GetRequest { id }: GetRequest,
-) -> HandlerResult<latest::RequestText> {
-    let with_text = |text: String| latest::RequestText::from(RequestText { text: text.into() });
+) -> HandlerResult<RequestText> {
+    let with_text = |text: String| RequestText {
+        text: text.into(),
+        earlier: Vec::new(),
+        conversation: None,
+        editable: None,
+        question: None,
+        files: Vec::new(),
+    };
     if let Some(held) = held_sends::get(cx.tx, &id)? {
         let held_call = held_sends::call(cx.tx, &id)?;
         let mut result = with_text(held_call.readable_text());
@@ -148,13 +156,13 @@ pub(super) fn answer(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
-    params: latest::AnswerRequest,
-) -> HandlerResult<latest::Answered> {
+    params: AnswerRequest,
+) -> HandlerResult<Answered> {
     if let Some(held) = held_sends::get(cx.tx, &params.id)? {
         return super::held::answer(engine, cx, call, held, &params).map(HandlerResponse::Now);
     }
 
-    let latest::AnswerRequest { id, answer, all, act, redacted, .. } = params;
+    let AnswerRequest { id, answer, all, act, redacted, .. } = params;
     if params.text.is_some() {
         return Err(super::invalid_field_error(
             "text",
@@ -215,7 +223,7 @@ pub(super) fn answer_preview(
         return super::held::preview(engine, held, params.answer).map(HandlerResponse::Now);
     }
 
-    let AnswerRequest { id, answer, all } = params;
+    let AnswerRequest { id, answer, all, .. } = params;
     let answer_target =
         answers::find_answered_request(cx.tx, &id, answer, all, Approved::Answer, cx.wall())?;
     super::offer::check_answer(engine, cx, &answer_target, answer, Approved::Answer)?;

@@ -4,11 +4,9 @@
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::methods::scope::{ALLOWED_AGENTS, AgentScope, Allow, Scopes, SetAgentScope};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::scope::{ALLOWED_AGENTS, Allow, SetAgentScope};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::scope::{AgentScope, Scopes};
-use messaging_ipc::shapes::WorkerScope;
+use messaging_ipc::shapes::{Done, WorkerScope};
 use messaging_store::{StoreError, StoreReader, StoreTx};
 
 use super::worker::{WorkerControlScope, refuse_under_host};

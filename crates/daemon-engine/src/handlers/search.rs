@@ -3,8 +3,7 @@
 
 use std::cmp::Reverse;
 
-use messaging_ipc::latest::{Hits, Search};
-use messaging_ipc::params::conv::FindLines;
+use messaging_ipc::methods::conv::{FindLines, Hits, Search};
 use messaging_store::StoreError;
 
 use super::conv::shown_tables;

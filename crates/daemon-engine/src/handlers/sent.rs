@@ -6,10 +6,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionAddress;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::latest;
-use messaging_ipc::params::inbox::{ListSent, OneSent};
-use messaging_ipc::results::inbox::{OutboxState, SentItem, SentPage};
+use messaging_ipc::methods::held::HeldOutcome;
+use messaging_ipc::methods::inbox::{ListSent, OneSent, OutboxState, SentItem, SentPage};
 use messaging_ipc::shapes::Waiting;
 use messaging_store::StoreError;
 
@@ -57,11 +55,21 @@ pub(super) fn outbox_status(
     cx: &mut TurnContext<'_, '_>,
     _: &IpcCallContext,
     params: OneSent,
-) -> HandlerResult<latest::OutboxState> {
+) -> HandlerResult<OutboxState> {
     let pending = outbox::is_pending(&engine.link, cx, &params.id)?;
     let deferral = outbox::current_deferral(cx, &params.id)?;
-    let mut state = latest::OutboxState::from(OutboxState { pending, waiting: deferral });
-    state.approved = sent::was_approved(cx.tx, &params.id)?;
+    let mut state = OutboxState {
+        pending,
+        waiting: deferral,
+        delay: None,
+        approved: sent::was_approved(cx.tx, &params.id)?,
+        held_for: None,
+        refused_here: false,
+        answer_is_late: false,
+        denied: false,
+        withdrawn: false,
+        discarded: false,
+    };
     if let Some(row) = mail_copies::message(cx.tx, &params.id)? {
         // The recipient's refusal also confirms that the relay had the message.
         state.refused_here = row.code == Some(Code::Refused)

@@ -5,15 +5,14 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest::Register;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
+use messaging_ipc::methods::session::{
+    CheckCaller, CheckedCaller, Host, Register, RegisterGuest, Registered, ResetSession, Update,
+};
+use messaging_ipc::methods::window::AgentWindow;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::params::session::{CheckCaller, Host, RegisterGuest, ResetSession, Update};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::session::{CheckedCaller, Registered};
 use messaging_ipc::scalars::{List, Nullable, Str};
-use messaging_ipc::shapes::{SessionState, SessionTier};
-use messaging_ipc::window::AgentWindow;
+use messaging_ipc::shapes::{Done, SessionState, SessionTier};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
@@ -245,7 +244,7 @@ fn check_kind(
             refuse("only the daemon's own server attaches to an offer, and only to one that exists")
         };
     }
-    if kind == messaging_ipc::share::CLIENT_KIND {
+    if kind == messaging_ipc::methods::share::CLIENT_KIND {
         return refuse(
             "the client kind \"share\" is for the addresses that `messaging share` creates",
         );

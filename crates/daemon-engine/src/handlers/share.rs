@@ -3,9 +3,9 @@
 
 use messaging_core::code::Code;
 use messaging_core::consent::Relation;
+use messaging_ipc::methods::share::{RemoveShare, SetShare, ShareView, Shares};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::results::Done;
-use messaging_ipc::share::{RemoveShare, SetShare, ShareView, Shares};
+use messaging_ipc::shapes::Done;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_name};

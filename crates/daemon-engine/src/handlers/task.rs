@@ -8,11 +8,11 @@ use messaging_core::file::with_note;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Reason;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::params::task::{
-    ArtifactParam, Cancel, CancelAny, Get, GetAny, ListAll, ListTasks, Update,
+use messaging_ipc::methods::held::HeldOutcome;
+use messaging_ipc::methods::task::{
+    ArtifactParam, Cancel, CancelAny, Cancelled, Get, GetAny, ListAll, ListTasks, OneTask,
+    TaskPage, Update,
 };
-use messaging_ipc::results::task::{Cancelled, OneTask, TaskPage};
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;

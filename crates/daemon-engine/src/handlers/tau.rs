@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Guests"
 
 use messaging_ipc::params::Nothing;
-use messaging_ipc::results::Done;
+use messaging_ipc::shapes::Done;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};

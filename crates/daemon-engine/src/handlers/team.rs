@@ -9,17 +9,13 @@ use messaging_core::ticket::{InviteTicket, Pinned, TeamCard, TextForm};
 use messaging_core::time::Ms;
 use messaging_core::version::Version;
 use messaging_ipc::error::Reason;
-use messaging_ipc::latest;
+use messaging_ipc::methods::team::{
+    Create, CreatePersonal, Created, Invite, Invited, Join, Joined, MachineRemoved, OneMachine,
+    OneMember, RelaySet, Revoke, SetRelay, SetRole, TeamView,
+};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::{
-    Create, CreatePersonal, Invite, Join, OneMachine, Revoke, SetRelay, SetRole, WithKey,
-};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::team::{
-    Created, Invited, Joined, MachineRemoved, OneMember, RelaySet, Team, TeamView,
-};
 use messaging_ipc::scalars::True;
-use messaging_ipc::shapes::{InviteView, Member};
+use messaging_ipc::shapes::{Done, InviteView, Member};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::config::DaemonConfig;
@@ -33,7 +29,7 @@ use crate::realm::RealmState;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::DaemonEffect;
 
-pub(super) use super::admit::{add, claim, pair, pair_cancel, pair_pinned, prepare, rekey};
+pub(super) use super::admit::{add, claim, pair, pair_cancel, prepare, rekey};
 
 /// Creates a team with this device as its first admin.
 pub(super) fn create(
@@ -42,24 +38,8 @@ pub(super) fn create(
     call: &IpcCallContext,
     params: Create,
 ) -> HandlerResult<Created> {
-    flows::create_team(engine, cx, call.reply.clone(), &params, RelayAccess::default())?;
-    Ok(HandlerResponse::Later)
-}
-
-/// Creates a team on a relay with a pinned key.
-pub(super) fn create_pinned(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
-    WithKey { relay_key, params }: WithKey<Create>,
-) -> HandlerResult<Created> {
-    flows::create_team(
-        engine,
-        cx,
-        call.reply.clone(),
-        &params,
-        RelayAccess { key: Some(relay_key), route: None },
-    )?;
+    let access = RelayAccess { key: params.relay_key, route: None };
+    flows::create_team(engine, cx, call.reply.clone(), &params, access)?;
     Ok(HandlerResponse::Later)
 }
 
@@ -81,24 +61,8 @@ pub(super) fn set_relay(
     call: &IpcCallContext,
     params: SetRelay,
 ) -> HandlerResult<RelaySet> {
-    flows::set_relay(engine, cx, call.reply.clone(), params.relay, RelayAccess::default())?;
-    Ok(HandlerResponse::Later)
-}
-
-/// Like `set_relay`, for a relay with a pinned key.
-pub(super) fn set_pinned_relay(
-    engine: &mut DaemonEngine,
-    cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
-    latest::WithKey { relay_key, route, params, .. }: latest::WithKey<SetRelay>,
-) -> HandlerResult<RelaySet> {
-    flows::set_relay(
-        engine,
-        cx,
-        call.reply.clone(),
-        params.relay,
-        RelayAccess { key: Some(relay_key), route },
-    )?;
+    let access = RelayAccess { key: params.relay_key, route: params.route };
+    flows::set_relay(engine, cx, call.reply.clone(), params.relay, access)?;
     Ok(HandlerResponse::Later)
 }
 
@@ -198,7 +162,7 @@ pub(super) fn list(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     _: Nothing,
-) -> HandlerResult<Team> {
+) -> HandlerResult<TeamView> {
     let relay = engine.config.relay.clone();
     let roster = roster(&engine.realm)?;
     let (team, head) = roster.team_id().zip(roster.head()).ok_or_else(no_team_error)?;

@@ -5,10 +5,9 @@ use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
 use messaging_core::host_grant::woken_host;
 use messaging_ipc::error::Refusal;
+use messaging_ipc::methods::daemon::{ArmWake, WakeArmed};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::daemon::ArmWake;
-use messaging_ipc::results::Done;
-use messaging_ipc::results::daemon::WakeArmed;
+use messaging_ipc::shapes::Done;
 use messaging_wire::directory::Arm;
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};

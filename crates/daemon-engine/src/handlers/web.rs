@@ -4,12 +4,13 @@
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::{b64, random};
+use messaging_ipc::methods::web::{
+    Authenticate, Browser, Browsers, OneBrowser, PairingCode, Redeem, Redeemed, ReportServer,
+    SetPush, Subscriptions,
+};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::web::{Authenticate, OneBrowser, Redeem, ReportServer, SetPush};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::web::{Browser, Browsers, PairingCode, Redeemed, Subscriptions};
 use messaging_ipc::scalars::{Secret, SessionKey};
-use messaging_ipc::shapes::TypedIn;
+use messaging_ipc::shapes::{Done, TypedIn};
 use messaging_store::StoreError;
 
 use super::worker::refuse_under_host;
@@ -75,8 +76,7 @@ pub(super) fn list(
     _: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<Browsers> {
-    let mut response = Browsers::default();
-    response.serving = is_serving(engine);
+    let mut response = Browsers { serving: is_serving(engine), ..Browsers::default() };
     response.error.clone_from(&engine.page.error);
     response
         .browsers

@@ -1,7 +1,7 @@
 //! `why.check`.
 //! Spec: §11 "Answers"
 
-use messaging_ipc::why::{CheckWhy, WhyAccess};
+use messaging_ipc::methods::why::{CheckWhy, WhyAccess};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, unknown_session_error};
 use crate::clients::sessions::key_hash;
@@ -20,8 +20,8 @@ pub(super) fn check(
     let session =
         session.filter(|row| row.closed_at.is_none()).ok_or_else(unknown_session_error)?;
 
-    let mut access = WhyAccess::default();
-    access.refusal = engine.rules(cx).why_refusal(&session)?;
+    let mut access =
+        WhyAccess { refusal: engine.rules(cx).why_refusal(&session)?, ..WhyAccess::default() };
     if access.refusal.is_none() {
         access.skipped = conversation_purposes::with_colleagues_text(cx.tx)?;
         access.own_workers = conversation_purposes::own_workers(cx.tx)?;

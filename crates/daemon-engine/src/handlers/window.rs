@@ -8,15 +8,14 @@ use messaging_core::code::Code;
 use messaging_core::json;
 use messaging_core::payload::MessagePayload;
 use messaging_core::random;
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::held::DraftBasis;
-use messaging_ipc::latest::{HoldCause, HoldReasons, RequestText, RequestView};
-use messaging_ipc::params::consent::{self, Answer, GetRequest};
-use messaging_ipc::results::Done;
-use messaging_ipc::window::{
+use messaging_ipc::methods::consent::{self, Answer, GetRequest, RequestText};
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::held::DraftBasis;
+use messaging_ipc::methods::window::{
     AgentWindow, AnswerForm, AnsweredForm, FORM_SECONDS, FormChoice, LONG_FORM_SECONDS, OpenedForm,
     RequestForm, WindowLines,
 };
+use messaging_ipc::shapes::{Done, HoldCause, HoldReasons, RequestView};
 use messaging_store::{StoreError, StoreReader};
 
 use super::activity::find_agent_by_key;
@@ -41,8 +40,7 @@ pub(super) fn take_lines(
     params: AgentWindow,
 ) -> HandlerResult<WindowLines> {
     let session = find_agent_by_key(engine, cx.tx, &params.key)?;
-    let mut result = WindowLines::default();
-    result.lines = windows::take_lines(engine, cx, &session)?;
+    let result = WindowLines { lines: windows::take_lines(engine, cx, &session)? };
     Ok(HandlerResponse::Now(result))
 }
 
@@ -124,7 +122,7 @@ fn open_next_form(
             request: request.id,
             sender: verified_name(&engine.realm, sender),
             owner: owner.unwrap_or_default(),
-            text: content.released.text,
+            text: content.text,
             earlier: content.earlier,
             conversation: conversations::reported(cx.tx, session.id)?,
             answerable: request.answerable,
@@ -155,11 +153,11 @@ fn text_for_form(
         return Ok(None);
     };
 
-    let mut warnings = message.reasons();
+    let mut warnings = message.hold;
     warnings
         .cause
         .take_if(|cause| matches!(cause, HoldCause::LostRight | HoldCause::OtherConversation));
-    let is_plain = warnings == HoldReasons::default()
+    let is_plain = *warnings == HoldReasons::default()
         && message.flags.is_empty()
         && message.chain.as_ref().is_none_or(|chain| chain.depth < 2 && chain.scope.is_none())
         && message.person == request.peer.person;
@@ -275,8 +273,7 @@ pub(super) fn answer_form(
 
     let token = random::ulid(cx.wall(), cx.rng);
     engine.windows.state_of(session.id).form = Some(OpenForm { token, confirmed: None, ..form });
-    let mut result = AnsweredForm::default();
-    result.token = Some(token);
+    let result = AnsweredForm { token: Some(token) };
     Ok(HandlerResponse::Now(result))
 }
 
@@ -311,8 +308,8 @@ fn apply_choice(
         return Err(forbidden("the request now needs a terminal"));
     }
 
-    let params = consent::AnswerRequest { id, answer, all: false };
-    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params.into())?
+    let params = consent::AnswerRequest::new(id, answer);
+    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params)?
         && let Some(code) = answered.undelivered.get(&id)
     {
         return Err(CallError::refused(*code, "the request can no longer be delivered"));

@@ -9,15 +9,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::latest::{Reported, Start};
-use messaging_ipc::params::worker::{
-    AwaitNews, Finish, GetObserved, ListWorkers, Report, SetScope, StopWorkers, WaitForWorkers,
-    Watch,
+use messaging_ipc::methods::worker::{
+    AwaitNews, Finish, GetObserved, ListWorkers, OneWorker, Report, Reported, SetScope, Start,
+    StopWorkers, WaitForWorkers, WaitedWorkers, Watch, WorkerNews, Workers,
 };
-use messaging_ipc::results::Done;
-use messaging_ipc::results::worker::{OneWorker, WaitedWorkers, WorkerNews, Workers};
 use messaging_ipc::scalars::SessionKey;
-use messaging_ipc::shapes::Observed;
+use messaging_ipc::scalars::True;
+use messaging_ipc::shapes::{Done, Observed};
 use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
@@ -208,8 +206,7 @@ pub(super) fn report(
     params: Report,
 ) -> HandlerResult<Reported> {
     let row = worker_for_keeper(cx.tx, &params.keeper_key)?;
-    let mut response = Reported::from(Done::OK);
-    response.conversation.clone_from(&row.conversation);
+    let response = Reported { ok: True, conversation: row.conversation.clone() };
 
     let output = params.output.into_string();
     if params.end.is_some() {
@@ -267,11 +264,11 @@ pub(super) fn list(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     params: ListWorkers,
-) -> HandlerResult<messaging_ipc::latest::Workers> {
+) -> HandlerResult<messaging_ipc::methods::worker::Workers> {
     let control_scope = WorkerControlScope::of(engine, call)?;
     let mut worker_sessions = control_scope.running_workers(cx.tx)?;
     let limit = worker_sessions.len() + LISTED;
-    let mut response = messaging_ipc::latest::Workers::default();
+    let mut response = messaging_ipc::methods::worker::Workers::default();
     for session in if params.all { rows::sessions(cx.tx, None)? } else { Vec::new() } {
         if worker_sessions.contains(&session) || !control_scope.covers(cx.tx, session)? {
             continue;
@@ -370,7 +367,11 @@ pub(super) fn stop(
             allowed_calls::revoke(cx.tx, &row)?;
         }
     }
-    Ok(HandlerResponse::Now(Workers { workers: views(engine, cx.tx, &worker_sessions)? }))
+    Ok(HandlerResponse::Now(Workers {
+        workers: views(engine, cx.tx, &worker_sessions)?,
+        omitted: None,
+        allowed_calls: Default::default(),
+    }))
 }
 
 /// Changes a worker's scope, and narrows any descendant's wider scope to match.

@@ -6,8 +6,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::envelope::Checked;
 use messaging_core::json;
 use messaging_core::payload::{MessageKind, MessagePayload};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::shapes::{Approved, HoldCause};
 use messaging_store::StoreError;
 use serde_json::Value;
 

@@ -2,7 +2,7 @@
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::ids::Hash;
-use messaging_ipc::latest::JudgeFailure;
+use messaging_ipc::shapes::JudgeFailure;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 
@@ -31,11 +31,11 @@ pub(crate) fn current(
         kv::get(view, kv::JUDGE_FAILURE)?.and_then(|text| serde_json::from_str(&text).ok());
 
     Ok(stored.filter(|stored| stored.command_hash == command_hash(judge)).map(|stored| {
-        let mut failure = JudgeFailure::default();
-        failure.count = stored.count;
-        failure.outcome = stored.outcome;
-        failure.stops_messages = judge.fails_closed && judge.enforces;
-        failure
+        JudgeFailure {
+            count: stored.count,
+            outcome: stored.outcome,
+            stops_messages: judge.fails_closed && judge.enforces,
+        }
     }))
 }
 

@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Mono;
-use messaging_ipc::results::session::Sent;
+use messaging_ipc::methods::msg::Sent;
 use messaging_store::StoreError;
 
 use crate::clients::ipc::ReplyHandle;

@@ -22,7 +22,7 @@ use messaging_core::roster::Op;
 use messaging_core::rotation;
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::results::identity::Rotated;
+use messaging_ipc::methods::identity::Rotated;
 use messaging_ipc::shapes::{DaemonAlarm, RotationView};
 use messaging_store::StoreError;
 

@@ -10,7 +10,7 @@ mod signal;
 
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::time::Mono;
-use messaging_ipc::results::history::HistoryLinkState;
+use messaging_ipc::methods::history::HistoryLinkState;
 use messaging_store::{StoreError, StoreReader};
 pub(crate) use receiving::receive;
 

@@ -12,7 +12,7 @@ use messaging_core::file::FileId;
 use messaging_core::ids::PersonId;
 use messaging_core::limits::TTL_MS;
 use messaging_core::time::{Mono, Ms, Now};
-use messaging_ipc::latest::FileExpiry;
+use messaging_ipc::shapes::FileExpiry;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 
 use crate::access::permissions::relation_and_policy;
@@ -69,9 +69,8 @@ impl KeptFileState {
         others
             .map(|(index, _)| {
                 let uploaded_at = if was_resent { row.filed_at } else { row.at };
-                let mut expiry = FileExpiry::default();
-                expiry.index = index;
-                expiry.at = uploaded_at.plus(TTL_MS);
+                let mut expiry =
+                    FileExpiry { index, at: uploaded_at.plus(TTL_MS), ..FileExpiry::default() };
                 expiry.expired = expiry.at <= now;
                 expiry
             })

@@ -17,10 +17,11 @@ use messaging_core::peer_text::{PeerText, one_line};
 use messaging_core::roster::Role;
 use messaging_core::time::Ms;
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::NoticeKind;
-use messaging_ipc::results::notice::Counts;
+use messaging_ipc::methods::notice::Counts;
 use messaging_ipc::scalars::{Conversation, Room};
-use messaging_ipc::shapes::{Notice, NoticeCategory, NoticeDevice, NoticeFrom, RemoveBy};
+use messaging_ipc::shapes::{
+    Notice, NoticeCategory, NoticeDevice, NoticeFrom, NoticeKind, RemoveBy,
+};
 use messaging_store::{StoreError, StoreReader};
 
 use crate::engine::DaemonEngine;
@@ -296,6 +297,7 @@ pub(crate) fn view(
         line,
         device: row.device.map(|device| as_of_now(engine, device)),
         at: row.at,
+        kind: None,
     })
 }
 

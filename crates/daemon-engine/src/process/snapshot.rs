@@ -7,7 +7,7 @@
 use messaging_core::code::Code;
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::results::daemon::Snapshotted;
+use messaging_ipc::methods::daemon::Snapshotted;
 
 use crate::clients::ipc::ReplyHandle;
 use crate::engine::DaemonEngine;

@@ -95,6 +95,21 @@ pub(crate) fn daemon_status(engine: &DaemonEngine, now: Ms) -> DaemonStatus {
         damaged: engine.is_damaged().then_some(True),
         divergence: (!alarms.is_empty()).then_some(alarms),
         rotation: rotation::view(engine),
+        relay_cause: None,
+        delay: None,
+        encryption: None,
+        key_revoked: None,
+        tls_group: None,
+        relay_route: None,
+        route_path: None,
+        judge_failure: None,
+        awaited_devices: None,
+        rotation_waits_for: None,
+        relay_host: None,
+        hosts_relay: None,
+        has_hosted_relay: None,
+        blocked_members: Vec::new(),
+        missing_key_at: None,
     }
 }
 

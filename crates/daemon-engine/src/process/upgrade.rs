@@ -5,8 +5,7 @@
 //! that agent has all its tools, so the person has to choose again.
 
 use messaging_core::consent::{AskLevel, ConsentClass, Levels};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::shapes::{Approved, HoldCause};
 use messaging_store::StoreError;
 
 use crate::access::permissions::levels_at;

@@ -2,7 +2,7 @@
 //! Spec: §6.9 "Enforcement"
 
 use messaging_core::ids::PersonId;
-use messaging_ipc::agent_list::AgentList;
+use messaging_ipc::methods::agent_list::AgentList;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::kv;

@@ -4,8 +4,7 @@
 use messaging_core::ids::{Hash, SessionName};
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::Approval;
-use messaging_ipc::shapes::Worker;
+use messaging_ipc::shapes::{Approval, Worker};
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -5,7 +5,7 @@
 //! ended agent's name inherits no edits.
 
 use messaging_core::time::Ms;
-use messaging_ipc::params::activity::MOST_EDITS;
+use messaging_ipc::methods::activity::MOST_EDITS;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::{Action, Change, Edit, EditedFile};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};

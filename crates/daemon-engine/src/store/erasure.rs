@@ -3,7 +3,7 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::deletion::{FoundKind, FoundMessage};
+use messaging_ipc::methods::deletion::{FoundKind, FoundMessage};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;

@@ -17,8 +17,7 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{Label, MachineId, PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::latest::CopySource;
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{CopySource, Direction, LineState};
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, ColumnResult, to_db_integer};

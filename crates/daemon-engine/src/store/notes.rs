@@ -2,7 +2,7 @@
 //! Spec: §11 "Groups, notes and peek"
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::results::peek::Note;
+use messaging_ipc::methods::peek::Note;
 use messaging_ipc::shapes::WorkState;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 

@@ -2,8 +2,8 @@
 //! kind does not compile until every rule has an answer for it.
 //! Spec: §8.2 "Sessions"
 
-use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::share::CLIENT_KIND as SHARE_CLIENT;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
+use messaging_ipc::methods::share::CLIENT_KIND as SHARE_CLIENT;
 
 /// What reads a session's mail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

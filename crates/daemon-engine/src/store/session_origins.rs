@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::held::ModelRun;
+use messaging_ipc::methods::held::ModelRun;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 use serde::{Deserialize, Serialize};

@@ -115,5 +115,7 @@ pub(crate) fn nth_latest_arrival(
 pub(crate) fn is_answer(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
     let sql = "SELECT 1 FROM sent JOIN sessions ON sessions.id = session_id
                WHERE sent.id = ?1 AND (share IS NOT NULL OR (sessions.agent = ?2 AND NOT automatic))";
-    Ok(view.row(sql, [id.as_str(), messaging_ipc::share::CLIENT_KIND], |_| Ok(()))?.is_some())
+    Ok(view
+        .row(sql, [id.as_str(), messaging_ipc::methods::share::CLIENT_KIND], |_| Ok(()))?
+        .is_some())
 }

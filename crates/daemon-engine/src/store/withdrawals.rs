@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, MachineId, PersonId, Ulid};
-use messaging_ipc::deletion::{DeviceWithdrawal, WithdrawalState};
+use messaging_ipc::methods::deletion::{DeviceWithdrawal, WithdrawalState};
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;

@@ -14,8 +14,8 @@ fn move_alice(engines: &mut DaemonEngineFixture) {
     engines.relay.lose_queue();
     engines.relay.holds_back = false;
     engines.relay.up = true;
-    let params = json!({"params": {"relay": URL}, "relayKey": engines.machine(0)});
-    engines.call(0, CONN, "team.setPinnedRelay", params).unwrap();
+    let params = json!({"relay": URL, "relayKey": engines.machine(0)});
+    engines.call(0, CONN, "team.setRelay", params).unwrap();
     engines.advance(120_000);
 }
 

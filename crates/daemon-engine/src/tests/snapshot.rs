@@ -2,7 +2,7 @@
 //! automatically.
 //! Spec: §8.2 "Backups"
 
-use messaging_ipc::results::daemon::SnapshotFile;
+use messaging_ipc::methods::daemon::SnapshotFile;
 use messaging_store::{FaultPlan, StoreError, StoreFaultMode};
 use serde_json::{Value, json};
 

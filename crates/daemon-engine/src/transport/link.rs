@@ -22,7 +22,7 @@ use messaging_core::route::RoutePath;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_directory_client::ConnectionNeed;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::latest::Delay;
+use messaging_ipc::shapes::Delay;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, CloseCode};
 

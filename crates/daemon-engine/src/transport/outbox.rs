@@ -17,8 +17,7 @@ use messaging_core::stage::Stage;
 use messaging_core::time::Mono;
 use messaging_directory_client::RequiredFreshness;
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::latest::Delay;
-use messaging_ipc::shapes::{Waiting, WaitingCode};
+use messaging_ipc::shapes::{Delay, Waiting, WaitingCode};
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, text};
 

@@ -9,8 +9,8 @@ use messaging_core::time::Ms;
 use messaging_directory_client::{
     DirectoryPins, IssuerHttpRequest, IssuerHttpResponse, WebRequestId,
 };
+use messaging_ipc::methods::daemon::SnapshotFile;
 use messaging_ipc::request::Request;
-use messaging_ipc::results::daemon::SnapshotFile;
 
 use super::share_job::{ShareJob, ShareJobResult};
 use crate::config::RelayAccess;

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::methods::exchange::{ExchangeState, OpenExchange};
 use messaging_ipc::shapes::{Direction, REPLY_EXTENSION};
 use serde_json::{Value, json};
 

@@ -24,12 +24,12 @@ const EXCUSED: [(&str, &str); 8] = [
         "It runs a process or a connection, or moves the relay. The step `Restart` covers what \
          mail sees of that.",
         "daemon.stop daemon.woke daemon.snapshot wake.arm wake.disarm web.reload tau.reload team.reloadHost
-         team.setRelay team.setPinnedRelay team.finishMove",
+         team.setRelay team.finishMove",
     ),
     (
         "It adds a member or changes keys, which the scenarios of devices check.",
         "team.join team.prepare team.pairCancel team.invite team.revoke team.role team.rekey team.createPersonal
-         team.createPinned team.pairPinned device.link device.login device.login.cancel device.approve
+         device.link device.login device.login.cancel device.approve
          directory.join identity.rotateEnc identity.replace contact.request channel.invite web.pair web.redeem",
     ),
     (

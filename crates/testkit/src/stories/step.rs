@@ -1,6 +1,6 @@
 //! The steps of a story, and how they are drawn. A step that cannot happen does nothing, so any of them can be dropped.
 
-use messaging_ipc::held::DraftBasis;
+use messaging_ipc::methods::held::DraftBasis;
 use proptest::collection::vec;
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::sample::select;

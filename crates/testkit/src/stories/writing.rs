@@ -1,8 +1,8 @@
 //! The steps in which an agent puts a marker into every field of a call.
 
 use messaging_daemon_engine::{ClientProcessAncestry, SocketTier};
-use messaging_ipc::held::DraftBasis;
 use messaging_ipc::methods::Method;
+use messaging_ipc::methods::held::DraftBasis;
 use serde_json::{Value, json};
 
 use super::people::params_for;

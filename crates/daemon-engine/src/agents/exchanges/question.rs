@@ -2,7 +2,7 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::exchange::OpenExchange;
+use messaging_ipc::methods::exchange::OpenExchange;
 use messaging_ipc::shapes::{Direction, REPLY_EXTENSION};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;

@@ -7,9 +7,8 @@ use std::collections::btree_map::Entry;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, SessionName};
 use messaging_core::task::TaskState;
-use messaging_ipc::exchange::{ExchangeState, OpenExchange};
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::{Direction, TaskRole};
+use messaging_ipc::methods::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::shapes::{Direction, HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};

@@ -6,7 +6,7 @@ use messaging_core::presence::{Activity, Tier};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::exchange::{ExchangeState, OpenExchange};
+use messaging_ipc::methods::exchange::{ExchangeState, OpenExchange};
 use messaging_ipc::shapes::{Direction, REPLY_EXTENSION, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
@@ -267,7 +267,7 @@ fn recipient_condition(
         Some(known) if !known.online => AgentCondition::Offline,
         Some(known)
             if known.is_offer()
-                || known.session.client.as_str() == messaging_ipc::share::CLIENT_KIND
+                || known.session.client.as_str() == messaging_ipc::methods::share::CLIENT_KIND
                 || known.session.state == Activity::Busy =>
         {
             AgentCondition::Active

@@ -4,7 +4,7 @@
 //! The asker's device and the recipient's device both use this rule.
 
 use messaging_core::stage::Stage;
-use messaging_ipc::exchange::ExchangeState;
+use messaging_ipc::methods::exchange::ExchangeState;
 
 use crate::store::reminders::AnswerDelayReason;
 

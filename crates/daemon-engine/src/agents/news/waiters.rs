@@ -12,9 +12,8 @@ use messaging_core::ids::PersonId;
 use messaging_core::presence::Activity;
 use messaging_core::time::Mono;
 use messaging_core::window::Windows;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::results::news::{NewsEntry, Waited};
-use messaging_ipc::window::WaitOutcome;
+use messaging_ipc::methods::held::HeldOutcome;
+use messaging_ipc::methods::news::{NewsEntry, Waited};
 use messaging_store::StoreError;
 
 use crate::agents::unapproved;
@@ -107,7 +106,7 @@ impl NewsWaiters {
     pub(crate) fn dismiss(&mut self, cx: &mut TurnContext<'_, '_>, session: SessionId) -> bool {
         self.waking.remove(&session);
         let old = self.by_session.remove(&session);
-        old.inspect(|old| old.reply.send_result(cx, &Waited::Replaced)).is_some()
+        old.inspect(|old| old.reply.send_result(cx, &Waited::Replaced { show: None })).is_some()
     }
 
     /// Resets a session's wake budget. Returns whether that changed which senders can wake the
@@ -281,7 +280,7 @@ fn answer_for_window(
     if let Some(display) = windows::take_due_display(engine, cx, &row, abilities)?
         && let Some(waiter) = engine.waiters.by_session.remove(&session)
     {
-        waiter.reply.send_result(cx, &WaitOutcome::from(display));
+        waiter.reply.send_result(cx, &Waited::Replaced { show: Some(display) });
         // The next waiter comes at once, so senders are still told that mail wakes the agent.
         if waiter.reach.trusted {
             engine.waiters.begin_wake(session, cx.mono());

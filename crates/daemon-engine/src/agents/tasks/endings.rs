@@ -7,7 +7,7 @@ use messaging_core::limits::TASK_INPUT_TIMEOUT_MS;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::held::HeldOutcome;
+use messaging_ipc::methods::held::HeldOutcome;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
 use serde_json::json;

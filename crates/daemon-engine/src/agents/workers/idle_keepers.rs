@@ -5,7 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Mono;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::params::worker::Spawn;
+use messaging_ipc::methods::worker::Spawn;
 use messaging_store::StoreError;
 
 use crate::clients::ipc::ReplyHandle;

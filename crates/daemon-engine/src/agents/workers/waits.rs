@@ -3,8 +3,8 @@
 
 use messaging_core::ids::MachineId;
 use messaging_core::time::Mono;
-use messaging_ipc::results::Done;
-use messaging_ipc::results::worker::{WaitedWorkers, WorkerNews};
+use messaging_ipc::methods::worker::{WaitedWorkers, WorkerNews};
+use messaging_ipc::shapes::Done;
 use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::ipc::ReplyHandle;

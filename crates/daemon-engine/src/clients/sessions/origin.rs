@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Sessions"
 
 use messaging_core::code::Code;
-use messaging_ipc::params::session::{ProcessRef, ProxiedClient};
+use messaging_ipc::methods::session::{ProcessRef, ProxiedClient};
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader};
 

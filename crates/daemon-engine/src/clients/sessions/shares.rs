@@ -4,7 +4,7 @@
 use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::presence::Tier;
 use messaging_core::{b64, random};
-use messaging_ipc::share::CLIENT_KIND;
+use messaging_ipc::methods::share::CLIENT_KIND;
 use messaging_store::StoreError;
 
 use super::{NewSessionOptions, build_session_row, claim_name_and_key};

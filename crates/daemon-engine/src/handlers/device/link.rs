@@ -6,8 +6,7 @@ use messaging_core::directory::LinkRequest;
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::ticket::TextForm as _;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::params::device::{Approve, ApprovePreview, Link};
-use messaging_ipc::results::device::{ApproveAsk, Approved, Linked};
+use messaging_ipc::methods::device::{Approve, ApproveAsk, ApprovePreview, Approved, Link, Linked};
 use messaging_ipc::scalars::{Sas, Secret};
 
 use super::{refuse_host, to_device_kind};

@@ -2,10 +2,9 @@
 //! sign-in.
 //! Spec: §8.2 "Devices", §15.9 "Signing in through the browser"
 
+use messaging_ipc::methods::device::{Login, LoginRemove, Wait};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Login, LoginRemove, Wait};
-use messaging_ipc::results::Done;
-use messaging_ipc::shapes::{LoginStart, LoginState};
+use messaging_ipc::shapes::{Done, LoginStart, LoginState};
 
 use super::remove::to_unbind_reason;
 use super::{refuse_host, to_device_kind};

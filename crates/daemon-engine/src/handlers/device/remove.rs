@@ -2,8 +2,7 @@
 //! Spec: §8.2 "Devices", §15.9
 
 use messaging_core::directory::UnbindReason;
-use messaging_ipc::params::device::{Remove, RemoveReason};
-use messaging_ipc::results::device::{RemovePreview, Removed};
+use messaging_ipc::methods::device::{Remove, RemovePreview, RemoveReason, Removed};
 
 use crate::engine::DaemonEngine;
 use crate::handlers::{

@@ -2,8 +2,7 @@
 //! Spec: §8.2 `directory.erase`, §15.10 "Erasure", §15.9
 
 use messaging_core::code::Code;
-use messaging_ipc::params::identity::Erase;
-use messaging_ipc::results::identity::{ErasePreview, Erased};
+use messaging_ipc::methods::identity::{Erase, ErasePreview, Erased};
 use messaging_ipc::shapes::Vouch;
 
 use crate::engine::DaemonEngine;

@@ -5,11 +5,11 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::held::{DraftBasis, HeldOutcome};
-use messaging_ipc::latest;
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::params::msg::Send;
-use messaging_ipc::results::request::{AnswerPreview, Answered, RequestKind};
+use messaging_ipc::methods::consent::{
+    Answer, AnswerPreview, AnswerRequest, Answered, RequestKind,
+};
+use messaging_ipc::methods::held::{DraftBasis, HeldOutcome};
+use messaging_ipc::methods::msg::Send;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::TaskRole;
 use messaging_store::StoreError;
@@ -78,8 +78,8 @@ pub(in crate::handlers) fn answer(
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     held: HeldSend,
-    params: &latest::AnswerRequest,
-) -> CallResult<latest::Answered> {
+    params: &AnswerRequest,
+) -> CallResult<Answered> {
     check_answer(params.answer, params.all || params.act || params.redacted)?;
     let id = held.id;
     let author = held.session;
@@ -96,7 +96,7 @@ pub(in crate::handlers) fn answer(
         settle_request(engine, cx, request, Answer::Decline)?;
     }
     engine.approvals.close_confirmations(cx, author);
-    Ok(Answered { answered: vec![id] }.into())
+    Ok(Answered { answered: vec![id], undelivered: Default::default() })
 }
 
 fn check_caller(

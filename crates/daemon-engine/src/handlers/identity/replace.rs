@@ -5,8 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_directory_client::BindingState;
 use messaging_ipc::error::Reason;
-use messaging_ipc::params::identity::Replace;
-use messaging_ipc::results::identity::{Predecessor, ReplacePreview, Replaced};
+use messaging_ipc::methods::identity::{Predecessor, Replace, ReplacePreview, Replaced};
 use messaging_ipc::scalars::OrNull;
 
 use crate::engine::DaemonEngine;

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::json;
-use messaging_ipc::params::msg::Send;
+use messaging_ipc::methods::msg::Send;
 use messaging_ipc::scalars::{SessionKey, Target};
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;

@@ -5,8 +5,8 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Address;
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::params::msg::Check;
-use messaging_ipc::results::Done;
+use messaging_ipc::methods::msg::Check;
+use messaging_ipc::shapes::Done;
 
 use super::reply_target::RepliedToMessage;
 use super::{MessageTaskRelation, prepare_own, resolve_recipient, to_person};

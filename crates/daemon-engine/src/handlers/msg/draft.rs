@@ -3,7 +3,7 @@
 
 use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::Ulid;
-use messaging_ipc::params::msg::Send;
+use messaging_ipc::methods::msg::Send;
 use serde_json::{Map, Value, json};
 
 use super::MessageTaskRelation;

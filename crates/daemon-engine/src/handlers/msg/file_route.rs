@@ -1,8 +1,7 @@
 //! `file.route`: whether a message's files need the relay. It also refuses an unknown recipient before any file is read.
 //! Spec: §8.2 "Files"
 
-use messaging_ipc::params::msg::FileRoute;
-use messaging_ipc::results::session::Routed;
+use messaging_ipc::methods::msg::{FileRoute, Routed};
 use messaging_ipc::scalars::{Room, Target};
 
 use super::reply_target::RepliedToMessage;

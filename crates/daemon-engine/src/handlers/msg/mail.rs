@@ -9,8 +9,7 @@ use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_ipc::error::Reason;
-use messaging_ipc::params::msg::Send;
-use messaging_ipc::results::session::Sent;
+use messaging_ipc::methods::msg::{Send, Sent};
 use messaging_ipc::shapes::{Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn, Waiting};
 use serde_json::{Map, Value, json};
 
@@ -419,8 +418,9 @@ fn check_share(
     params: &Send,
 ) -> CallResult<()> {
     let recipient = addresses::find_recipient_session(engine, cx.tx, to)?;
-    let is_share = recipient
-        .is_some_and(|known| known.session.client.as_str() == messaging_ipc::share::CLIENT_KIND);
+    let is_share = recipient.is_some_and(|known| {
+        known.session.client.as_str() == messaging_ipc::methods::share::CLIENT_KIND
+    });
     let has_attachment = || params.parts.iter().any(|part| json!(part).get("text").is_none());
 
     if is_share && (params.kind == Some(TaskOrMessage::Task) || has_attachment()) {

@@ -6,9 +6,8 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::methods::consent::Answer;
+use messaging_ipc::shapes::{Approved, HoldCause};
 use messaging_store::StoreError;
 
 use crate::access::holding::DENIAL_MS;

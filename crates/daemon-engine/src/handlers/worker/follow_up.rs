@@ -8,10 +8,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
-use messaging_ipc::params::msg::Send;
-use messaging_ipc::params::worker::Spawn;
-use messaging_ipc::results::session::Sent;
-use messaging_ipc::results::worker::Rested;
+use messaging_ipc::methods::msg::{Send, Sent};
+use messaging_ipc::methods::worker::{Rested, Spawn};
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::{Content, Observed, SendResult, WorkerResult};
 use messaging_store::StoreError;
@@ -133,9 +131,10 @@ pub(super) fn build_run_instructions(
     cx: &TurnContext<'_, '_>,
     row: WorkerRow,
 ) -> Result<Rested, StoreError> {
-    let mut instructions = Rested::default();
-    instructions.prompt = Some(PeerText::new(prompt_of(cx, &row.task)?));
-    instructions.worker = Some(view(engine, cx.tx, row)?);
+    let instructions = Rested {
+        prompt: Some(PeerText::new(prompt_of(cx, &row.task)?)),
+        worker: Some(view(engine, cx.tx, row)?),
+    };
     Ok(instructions)
 }
 

@@ -2,10 +2,9 @@
 //! Spec: §11 "Workers"
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::params::worker::{Rest, Retire, Spawn};
-use messaging_ipc::results::Done;
-use messaging_ipc::results::worker::Rested;
+use messaging_ipc::methods::worker::{Rest, Rested, Retire, Spawn};
 use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Done;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{WorkerControlScope, follow_up, refuse_under_host, worker_for_keeper};

@@ -9,9 +9,9 @@ use messaging_core::roster::{Applied, Op, Role, Roster, RosterHead};
 use messaging_core::ticket::{InviteTicket, Pinned, TextForm};
 use messaging_core::time::Ms;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::Done;
-use messaging_ipc::results::team::{Invited, MachineRemoved, OneMember, Prepared};
+use messaging_ipc::methods::team::{Invited, MachineRemoved, OneMember, Prepared};
 use messaging_ipc::scalars::Secret;
+use messaging_ipc::shapes::Done;
 use messaging_store::StoreError;
 
 use crate::clients::ipc::ReplyHandle;

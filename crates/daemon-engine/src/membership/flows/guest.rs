@@ -28,7 +28,7 @@ use messaging_core::roster::{Roster, RosterHead};
 use messaging_core::ticket::InviteTicket;
 use messaging_core::time::Mono;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::team::{Claimed, Created, Joined};
+use messaging_ipc::methods::team::{Claimed, Created, Joined};
 use messaging_store::StoreError;
 use serde_json::Value;
 

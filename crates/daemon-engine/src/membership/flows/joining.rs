@@ -7,7 +7,7 @@ use messaging_core::roster::{Member, Role, Roster, sign_genesis};
 use messaging_core::ticket::{InviteTicket, Pinned};
 use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::params::team::Create;
+use messaging_ipc::methods::team::Create;
 use serde_json::Value;
 
 use super::guest::{self, JoinFlow, JoinFlowGoal};

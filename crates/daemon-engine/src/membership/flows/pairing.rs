@@ -6,7 +6,7 @@ use messaging_core::keys::Identity;
 use messaging_core::ticket::{AdmitCard, TextForm};
 use messaging_core::version::Version;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::team::{PairCancelled, Paired, Prepared};
+use messaging_ipc::methods::team::{PairCancelled, Paired, Prepared};
 
 use super::guest;
 use super::joining::{check_free, existing_or_new_keys};

@@ -10,8 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::roster::Roster;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::params::team::CreatePersonal;
-use messaging_ipc::results::team::Created;
+use messaging_ipc::methods::team::{CreatePersonal, Created};
 use messaging_store::StoreError;
 
 use super::intent::JoinIntent;

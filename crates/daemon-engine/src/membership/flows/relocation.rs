@@ -17,7 +17,7 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::roster::{HeadRelation, RosterHead};
 use messaging_core::time::{Mono, Ms};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::team::RelaySet;
+use messaging_ipc::methods::team::RelaySet;
 use messaging_store::StoreError;
 use messaging_wire::{ClientFrame, Nack, RelayFrame, RosterPage, RosterSync, text};
 

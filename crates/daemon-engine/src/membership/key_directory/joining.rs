@@ -10,7 +10,7 @@ use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::PeerText;
 use messaging_directory_client::{DirectoryPins, IssuerHttpResponse, WebRequestId};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::directory::Directory;
+use messaging_ipc::methods::directory::Directory;
 use messaging_store::StoreError;
 
 use crate::clients::ipc::ReplyHandle;

@@ -16,7 +16,7 @@ use messaging_directory_client::{
 };
 use messaging_ipc::error::Refusal;
 use messaging_ipc::event::{Event, LoginWord};
-use messaging_ipc::results::identity::{Erased, Replaced};
+use messaging_ipc::methods::identity::{Erased, Replaced};
 use messaging_ipc::shapes::{self, LoginStart};
 use messaging_store::StoreError;
 

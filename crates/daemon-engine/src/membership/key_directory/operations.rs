@@ -10,8 +10,8 @@ use messaging_directory_client::{
     AlarmKind, DirectoryOp, DirectoryOpError, DirectoryOpOutput, JobId,
 };
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::device::{Approved, Bound, Removed};
-use messaging_ipc::results::identity::Erased;
+use messaging_ipc::methods::device::{Approved, Bound, Removed};
+use messaging_ipc::methods::identity::Erased;
 use messaging_store::StoreError;
 
 use super::error_text::{name_issuer, to_refusal};

@@ -11,7 +11,7 @@ use messaging_directory_client::{
     DirectoryOp, DirectoryOpOutput, PostLoginAction, ReplacementProgress,
 };
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::identity::Replaced;
+use messaging_ipc::methods::identity::Replaced;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 

@@ -9,7 +9,7 @@ use messaging_core::code::Code;
 use messaging_core::json;
 use messaging_directory_client::DirectoryOp;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::daemon::{WakeArmed, WakeState};
+use messaging_ipc::methods::daemon::{WakeArmed, WakeState};
 use messaging_store::{StoreError, StoreTx};
 use messaging_wire::directory::Arm;
 

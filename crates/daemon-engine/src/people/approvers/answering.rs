@@ -9,10 +9,9 @@ use messaging_core::limits::CLOCK_SKEW_MS;
 use messaging_core::secrets;
 use messaging_core::time::Mono;
 use messaging_ipc::error::{ALREADY_ANSWERED, Refusal};
-use messaging_ipc::latest::{AnswerApproval, Approval};
-use messaging_ipc::params::activity::{INPUT_BYTES, MOST_WAIT_SECONDS};
-use messaging_ipc::results::Done;
+use messaging_ipc::methods::activity::{AnswerApproval, INPUT_BYTES, MOST_WAIT_SECONDS};
 use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::{Approval, Done};
 use messaging_store::PendingEffects;
 
 use super::other_own_device;

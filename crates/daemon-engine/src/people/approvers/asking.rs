@@ -7,7 +7,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::secrets;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::Approval;
+use messaging_ipc::shapes::Approval;
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -47,13 +47,16 @@ fn remote_view(view: &Approval, own_keys: &PrivateKeyScanner) -> Approval {
     if !has_credential && json_depth(&view.input) <= INPUT_DEPTH {
         return view.clone();
     }
-    Approval::from(messaging_ipc::shapes::Approval {
+    Approval {
         tool: secrets::redact(view.tool.as_untrusted()).into(),
         folder: secrets::redact(view.folder.as_untrusted()).into(),
         input: Value::Null,
         can_allow: false,
-        ..view.released.clone()
-    })
+        real_paths: Vec::new(),
+        task_title: None,
+        can_always: false,
+        ..view.clone()
+    }
 }
 
 fn json_depth(value: &Value) -> usize {

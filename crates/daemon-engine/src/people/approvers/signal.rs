@@ -5,8 +5,8 @@ use messaging_core::envelope::SealedType;
 use messaging_core::ids::{Hash, Ulid};
 use messaging_core::jcs;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::Approval;
 use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Approval;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 

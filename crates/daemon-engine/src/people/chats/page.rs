@@ -4,11 +4,10 @@
 use messaging_core::ids::Ulid;
 use messaging_core::limits::TTL_MS;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{ChatLine, ChatPage, Read};
 use messaging_ipc::line::LINE_BYTES;
-use messaging_ipc::params::conv::PageCursor;
+use messaging_ipc::methods::conv::{ChatPage, PageCursor, Read};
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{ChatLine, Direction, LineState};
 use messaging_store::{StoreError, StoreReader};
 
 use super::view::to_excerpt;
@@ -138,7 +137,7 @@ fn describe_row(
     let grace_ms = if engine.link.accepts_mail() { RELAY_ANSWER_MS } else { 0 };
     line.queued = line.state == Some(LineState::Sent)
         && stalled::is_chat_message_queued(cx.tx, &line.id, cx.wall().minus(grace_ms))?;
-    for file in &line.released.files {
+    for file in &line.files {
         line.upload_failed |= notices::has_upload_failed(cx.tx, file.id)?;
     }
     line.mentions_you = line.direction == Direction::In

@@ -12,7 +12,7 @@ use messaging_core::roster::Role;
 use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
 use messaging_ipc::error::Refusal;
-use messaging_ipc::params::channel::Repair;
+use messaging_ipc::methods::channel::Repair;
 use messaging_store::{StoreError, StoreReader, StoreTx};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

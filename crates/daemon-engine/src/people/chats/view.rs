@@ -7,7 +7,6 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::latest::{self, ChatExcerpt};
 use messaging_ipc::scalars::{Room, True};
 use messaging_ipc::shapes::{ChatLine, ConversationKind, ConversationView};
 use messaging_store::{StoreError, StoreReader};
@@ -107,8 +106,8 @@ pub(crate) fn resolve_for_reading(
 }
 
 /// Converts a chat message row to its IPC type.
-pub(crate) fn to_chat_line(row: ChatMessageRow, conversation: Room) -> latest::ChatLine {
-    let mut line = latest::ChatLine::from(ChatLine {
+pub(crate) fn to_chat_line(row: ChatMessageRow, conversation: Room) -> ChatLine {
+    ChatLine {
         id: row.id,
         conversation,
         seq: row.seq,
@@ -127,20 +126,23 @@ pub(crate) fn to_chat_line(row: ChatMessageRow, conversation: Room) -> latest::C
         refused: (!row.refused.is_empty()).then_some(row.refused),
         code: row.code,
         waiting: None,
-    });
-    line.copied_from = row.copied_from;
-    line
+        copied_from: row.copied_from,
+        unread: false,
+        mentions_you: false,
+        upload_failed: false,
+        queued: false,
+        late: false,
+        expiring_files: Vec::new(),
+        quote: None,
+    }
 }
 
 /// Converts a row to the start of its text, without its files.
-pub(super) fn to_excerpt(mut row: ChatMessageRow, conversation: Room) -> ChatExcerpt {
+pub(super) fn to_excerpt(mut row: ChatMessageRow, conversation: Room) -> ChatLine {
     row.text = utf16_cut(&row.text, 200).to_owned();
     row.files.clear();
 
-    let line = to_chat_line(row, conversation);
-    let mut excerpt = ChatExcerpt::from(line.released);
-    excerpt.copied_from = line.copied_from;
-    excerpt
+    to_chat_line(row, conversation)
 }
 
 /// Adds a conversation's newest message, and the people about whom its members' lists differ.
@@ -148,7 +150,7 @@ pub(crate) fn add_details(
     realm: &RealmState,
     view: &StoreReader<'_>,
     tables: &[ChatTable],
-    conversation: &mut latest::ConversationView,
+    conversation: &mut ConversationView,
 ) -> Result<(), StoreError> {
     let key = match (&conversation.conversation, conversation.id) {
         (Room::Dm(person), _) => RoomKey::Dm(person.clone()),
@@ -270,6 +272,9 @@ fn build_conversation_view(
         name: None,
         persons: None,
         creator: None,
+        last: None,
+        disputed: Vec::new(),
+        removed: Vec::new(),
     };
     Ok(match (held.key, held.channel) {
         (RoomKey::Dm(person), _) => ConversationView {

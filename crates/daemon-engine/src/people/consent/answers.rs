@@ -16,9 +16,7 @@ use messaging_core::payload::MessagePayload;
 use messaging_core::receipt::Receipt;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::latest;
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::results::request::Answered;
+use messaging_ipc::methods::consent::{Answer, Answered};
 use messaging_ipc::shapes::Approved;
 use messaging_store::{StoreError, StoreReader};
 
@@ -149,8 +147,8 @@ pub(crate) fn apply_answer(
     cx: &mut TurnContext<'_, '_>,
     request: &AnsweredRequest,
     choice: PersonsAnswer,
-) -> CallResult<latest::Answered> {
-    let settled = |answered| latest::Answered::from(Answered { answered });
+) -> CallResult<Answered> {
+    let settled = |answered| Answered { answered, undelivered: Default::default() };
     let answer = choice.answer;
     let (person, rows) = match request {
         AnsweredRequest::Suggestion(row) => {

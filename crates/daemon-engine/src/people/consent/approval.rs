@@ -2,7 +2,7 @@
 //! Spec: §6.9 "Holds"
 
 use messaging_core::ids::{MachineId, PersonId, SessionName, Ulid};
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::shapes::Approved;
 use messaging_store::StoreError;
 

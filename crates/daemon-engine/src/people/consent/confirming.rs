@@ -5,7 +5,7 @@
 
 use messaging_core::consent::{ConsentClass, Subject};
 use messaging_core::ids::{MachineId, PersonId};
-use messaging_ipc::results::activity::UnconfirmedDevice;
+use messaging_ipc::methods::activity::UnconfirmedDevice;
 use messaging_store::StoreError;
 
 use crate::access::AccessRules;

@@ -7,7 +7,7 @@ use messaging_core::envelope::Checked;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::json;
 use messaging_core::payload::{MessageKind, MessagePayload};
-use messaging_ipc::latest::HoldCause;
+use messaging_ipc::shapes::HoldCause;
 use messaging_store::StoreError;
 use serde_json::Value;
 

@@ -10,7 +10,7 @@ use messaging_core::consent::{
 use messaging_core::ids::{ChannelName, SessionName};
 use messaging_core::peer_text::one_line;
 use messaging_core::time::Ms;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 
 /// Describes a grant with these levels for the person `who`.
 pub(super) fn describe_grant(

@@ -7,11 +7,10 @@ use messaging_core::consent::{
 use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{HeldAsk, RequestView};
-use messaging_ipc::latest::{HoldCause, HoldReasons};
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::results::request::{AnswerPreview, RequestKind};
-use messaging_ipc::shapes::{GrantSubject, GrantView, NoticeFrom, ReviewItem};
+use messaging_ipc::methods::consent::{Answer, AnswerPreview, RequestKind};
+use messaging_ipc::shapes::{
+    GrantSubject, GrantView, HeldAsk, HoldCause, HoldReasons, NoticeFrom, RequestView, ReviewItem,
+};
 use messaging_store::{StoreError, StoreReader};
 
 use super::answers::AnsweredRequest;
@@ -123,7 +122,7 @@ pub(crate) fn held_request(rules: &AccessRules<'_>, row: HeldRequestRow) -> Opti
     reasons.cause =
         if rules.was_removed(&row.device) { Some(HoldCause::RemovedDevice) } else { shown.cause };
     reasons.unconfirmed = rules.is_unconfirmed_namesake(&row.person, &row.device);
-    let view = messaging_ipc::shapes::HeldAsk {
+    let view = HeldAsk {
         id: row.id,
         address: SessionAddress::new(&row.person, &shown.from, &label),
         person: row.person,
@@ -133,22 +132,22 @@ pub(crate) fn held_request(rules: &AccessRules<'_>, row: HeldRequestRow) -> Opti
         to: shown.to,
         preview: PeerText::new(shown.preview),
         flags: shown.flags,
-        reason: None,
+        reason: reasons.describe(),
         held_at: row.at,
         exp: row.exp,
         chain: shown.chain,
+        hold: Box::new(reasons),
     };
-    Some(request_view(row.kind, HeldAsk::new(view, reasons)))
+    Some(request_view(row.kind, view))
 }
 
 /// Shows a delivered item as a request. Returns `None` if it has no sending agent.
 pub(crate) fn delivered_request(item: InboxRow) -> Option<RequestView> {
-    let mut reasons = HoldReasons::default();
-    reasons.cause = item.state.withheld;
+    let reasons = HoldReasons { cause: item.state.withheld, ..HoldReasons::default() };
 
     let chain = views::to_inbox_item(&Permit::for_person(&item)).chain;
     let agent = item.from_agent?;
-    let request = messaging_ipc::shapes::HeldAsk {
+    let request = HeldAsk {
         id: item.id,
         address: SessionAddress::new(&item.from_person, &agent, &item.from_label),
         person: item.from_person,
@@ -158,12 +157,13 @@ pub(crate) fn delivered_request(item: InboxRow) -> Option<RequestView> {
         to: item.session_name,
         preview: PeerText::new(item.preview),
         flags: item.flags,
-        reason: None,
+        reason: reasons.describe(),
         held_at: item.arrived_at,
         exp: item.exp,
         chain,
+        hold: Box::new(reasons),
     };
-    Some(request_view(item.kind, HeldAsk::new(request, reasons)))
+    Some(request_view(item.kind, request))
 }
 
 pub(crate) fn request_view(kind: ItemKind, request: HeldAsk) -> RequestView {
@@ -174,12 +174,12 @@ pub(crate) fn request_view(kind: ItemKind, request: HeldAsk) -> RequestView {
 }
 
 fn hold_reasons(realm: &RealmState, shown: &HeldRequestSummary) -> HoldReasons {
-    let mut reasons = HoldReasons::default();
-    reasons.judge = shown.reason.clone().map(PeerText::new);
-    reasons.redactions = shown.redactions.iter().cloned().map(PeerText::new).collect();
-    reasons.outgoing_to =
-        shown.outgoing_to.is_some().then(|| describe_recipient(realm, shown).into());
-    reasons
+    HoldReasons {
+        judge: shown.reason.clone().map(PeerText::new),
+        redactions: shown.redactions.iter().cloned().map(PeerText::new).collect(),
+        outgoing_to: shown.outgoing_to.is_some().then(|| describe_recipient(realm, shown).into()),
+        ..HoldReasons::default()
+    }
 }
 
 fn describe_recipient(realm: &RealmState, shown: &HeldRequestSummary) -> String {

@@ -12,9 +12,8 @@ use messaging_core::ids::{MachineId, PersonId};
 use messaging_core::json::{self, utf16_cut};
 use messaging_core::limits::{CHANNEL_PERSONS, CHANNELS, CHAT_CHARS};
 use messaging_core::time::Ms;
-use messaging_ipc::latest::CopySource;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{CopySource, Direction, LineState};
 use messaging_store::{StoreError, StoreTx};
 use serde_json::Value;
 

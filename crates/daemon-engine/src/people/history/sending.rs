@@ -218,7 +218,9 @@ fn to_history_line(
     if line.copied_from.is_none() && line.refused.is_some() {
         chats::set_delivery_reason(cx, &mut line)?;
     }
-    Ok(Some(HistoryLine { line: line.released, channel, read }))
+    // The receiver records this device as the source.
+    line.copied_from = None;
+    Ok(Some(HistoryLine { line, channel, read }))
 }
 
 fn create_record(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<Conv>, StoreError> {

@@ -6,7 +6,7 @@ use messaging_core::ids::{ChannelName, PersonId, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::params::session::CONTACT_REQUEST_CONTEXT;
+use messaging_ipc::methods::session::CONTACT_REQUEST_CONTEXT;
 use messaging_ipc::scalars::{Conversation, Room};
 use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, StoreReader};

@@ -4,8 +4,7 @@
 use messaging_core::envelope::SealedType;
 use messaging_core::limits::TTL_MS;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::TaskRole;
+use messaging_ipc::shapes::{HoldCause, TaskRole};
 use messaging_store::StoreError;
 
 use crate::agents::withholding;

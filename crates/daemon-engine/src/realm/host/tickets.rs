@@ -6,7 +6,7 @@ use messaging_core::host_grant::SessionTicket;
 use messaging_core::ids::SessionName;
 use messaging_core::time::Ms;
 use messaging_ipc::error::{Reason, Refusal};
-use messaging_ipc::latest::Register;
+use messaging_ipc::methods::session::Register;
 
 use super::SupervisingHostState;
 use crate::events::LogEvent;

@@ -5,8 +5,7 @@ use messaging_core::delegation::PROVENANCE;
 use messaging_core::ids::{MachineId, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::{Approved, TypedIn};
+use messaging_ipc::shapes::{Approved, HoldCause, TypedIn};
 use messaging_store::{StoreError, StoreTx, params};
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! The columns of an inbox item that the access rules read, such as its approval.
 //! Spec: §6.9 "Enforcement"
 
-use messaging_ipc::latest::HoldCause;
-use messaging_ipc::shapes::Approved;
+use messaging_ipc::shapes::{Approved, HoldCause};
 
 use crate::store::columns::{ColumnReader, ColumnResult};
 use crate::store::item_rules::{ItemApproval, ItemOutcome};

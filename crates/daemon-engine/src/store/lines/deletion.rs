@@ -5,7 +5,7 @@
 //! the text to remove it. The message's notification is deleted too.
 
 use messaging_core::time::Ms;
-use messaging_ipc::latest::DeletedMessages;
+use messaging_ipc::methods::conv::DeletedMessages;
 use messaging_store::{Row, StoreError, StoreReader, StoreTx, params};
 use serde_json::json;
 
@@ -122,9 +122,7 @@ pub(crate) fn deleted_from(
         params![room.to_string()],
         |row| {
             let mut columns = ColumnReader::of(row);
-            let mut deleted = DeletedMessages::default();
-            deleted.count = columns.count()?;
-            deleted.unread = columns.count()?;
+            let deleted = DeletedMessages { count: columns.count()?, unread: columns.count()? };
             Ok(deleted)
         },
     )

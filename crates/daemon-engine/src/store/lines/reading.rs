@@ -92,7 +92,7 @@ pub(crate) fn mark_read(
     Ok(())
 }
 
-/// Moves a room's cursor past the marked originals that follow it, because older clients and daemons know only the cursor.
+/// Moves a room's cursor past the marked originals that follow it, because a client that follows only the specification knows only the cursor.
 pub(crate) fn advance_cursor(tx: &mut StoreTx<'_>, room: &RoomKey) -> Result<(), StoreError> {
     let end = first_unread(tx, ChatTable::Originals, room)?.map_or(u64::MAX, |row| row.seq);
     let last_read = tx.row(

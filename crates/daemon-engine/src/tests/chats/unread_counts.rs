@@ -1,7 +1,7 @@
 //! Tests that a saved count of unread messages stays true.
 //! Spec: §6.8 "Order and read state"
 
-use messaging_ipc::latest::CopySource;
+use messaging_ipc::shapes::CopySource;
 use messaging_store::{StoreError, StoreTx};
 use serde_json::json;
 

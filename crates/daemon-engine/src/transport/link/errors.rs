@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::error::{Refusal, TURNED_AWAY};
-use messaging_ipc::latest::Cause;
+use messaging_ipc::shapes::Cause;
 use messaging_wire::CloseCode;
 
 use crate::turn::input::RelayLinkError;

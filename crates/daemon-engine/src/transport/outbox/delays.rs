@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
-use messaging_ipc::latest::Delay;
+use messaging_ipc::shapes::Delay;
 use messaging_store::{StoreError, StoreReader};
 use messaging_wire::{Nack, refusals};
 

@@ -9,7 +9,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_ipc::error::Refusal;
-use messaging_ipc::results::team::Claimed;
+use messaging_ipc::methods::team::Claimed;
 use messaging_store::StoreError;
 
 use super::{

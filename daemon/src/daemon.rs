@@ -265,6 +265,10 @@ impl DaemonInstance {
         &self.log
     }
 
+    pub(crate) fn home(&self) -> &DaemonHome {
+        &self.owner.home
+    }
+
     /// Serves until `stop` resolves or a client requests a stop, then releases the home.
     ///
     /// Returns at most [`STOP_GRACE`] after the request. A stop that hangs is abandoned, because

@@ -182,9 +182,9 @@ impl DaemonEngineThread {
             let mut inputs: Vec<DaemonInput> = internal_inputs.drain(..).collect();
             if inputs.is_empty() {
                 match self.wait(&mut arrivals).await {
-                    InboxWaitOutcome::Arrived => {}
-                    InboxWaitOutcome::Deadline => inputs.push(DaemonInput::Tick),
-                    InboxWaitOutcome::Gone => {
+                    InboxWaited::Arrived => {}
+                    InboxWaited::Deadline => inputs.push(DaemonInput::Tick),
+                    InboxWaited::Gone => {
                         self.snapshots.cancel_and_wait();
                         break;
                     }
@@ -263,16 +263,16 @@ impl DaemonEngineThread {
     }
 
     /// Waits for arrivals until the engine's deadline, and takes all that fit one batch.
-    async fn wait(&mut self, arrived: &mut Vec<EngineInboxItem>) -> InboxWaitOutcome {
+    async fn wait(&mut self, arrived: &mut Vec<EngineInboxItem>) -> InboxWaited {
         let receive = self.arrivals.recv_many(arrived, MAX_BATCH);
         let received_count = match self.engine.deadline() {
             None => Some(receive.await),
             Some(deadline) => timeout(self.clock.until(deadline), receive).await.ok(),
         };
         match received_count {
-            None => InboxWaitOutcome::Deadline,
-            Some(0) => InboxWaitOutcome::Gone,
-            Some(_) => InboxWaitOutcome::Arrived,
+            None => InboxWaited::Deadline,
+            Some(0) => InboxWaited::Gone,
+            Some(_) => InboxWaited::Arrived,
         }
     }
 
@@ -420,7 +420,7 @@ impl DaemonEngineThread {
     }
 }
 
-enum InboxWaitOutcome {
+enum InboxWaited {
     Arrived,
     Deadline,
     Gone,

@@ -44,6 +44,7 @@ mod repair;
 mod shares;
 mod snapshot;
 mod tls;
+mod upgrade;
 mod wake;
 mod web;
 

@@ -5,6 +5,8 @@
 use std::ffi::OsString;
 use std::io::Write;
 use std::process::ExitCode;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_ipc::hello::release;
@@ -16,6 +18,7 @@ use crate::args::DaemonProgramArgs;
 use crate::daemon::{DaemonInstance, DaemonStartOptions};
 use crate::environment::DaemonEnvironment;
 use crate::exit::{DaemonStartError, status};
+use crate::upgrade::{self, ProgramFile, ProgramVersion};
 use crate::{keys, repair};
 
 /// Runs `messagingd` with a command line whose first word is the program's name.
@@ -84,6 +87,11 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
         environment: DaemonEnvironment::of_process(),
     };
 
+    // A supervising host decides by itself which version runs.
+    let program_file = ProgramFile::of_this_process().filter(|_| options.host.is_none());
+    let mut successor = None;
+    let is_stop_requested = Arc::new(AtomicBool::new(false));
+
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
         .enable_all()
@@ -103,13 +111,28 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
         };
         daemon.log().install();
         fatal::exit_on_panic(daemon.log().clone(), FATAL_EVENT);
+        let (home, log) = (daemon.home().clone(), daemon.log().clone());
+        let replaced = async {
+            match program_file {
+                Some(file) => file.wait_for_successor(home, log).await,
+                None => std::future::pending().await,
+            }
+        };
+        let (stop, stopped) = tokio::sync::oneshot::channel();
+        let is_stop_requested = Arc::clone(&is_stop_requested);
+        tokio::spawn(async move {
+            stop_signal.requested().await;
+            is_stop_requested.store(true, Ordering::SeqCst);
+            let _ = stop.send(());
+            stop_signal.requested().await;
+            std::process::exit(i32::from(status::INTERRUPTED));
+        });
         daemon
-            .run(async move {
-                stop_signal.requested().await;
-                tokio::spawn(async move {
-                    stop_signal.requested().await;
-                    std::process::exit(i32::from(status::INTERRUPTED));
-                });
+            .run(async {
+                tokio::select! {
+                    _ = stopped => {}
+                    path = replaced => successor = Some(path),
+                }
             })
             .await;
         Ok(())
@@ -117,14 +140,23 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
 
     // Tasks that still wait for a silent peer end with the process.
     runtime.shutdown_background();
-    serve_result
+    match successor {
+        // A signal during the restart still ends the daemon.
+        Some(path) if !is_stop_requested.load(Ordering::SeqCst) => Err(DaemonStartError::System {
+            what: "the new program",
+            error: upgrade::restart_into(&path),
+        }),
+        _ => serve_result,
+    }
 }
 
 /// Returns the output of `--version`.
 fn version(as_json: bool) -> String {
     if as_json {
-        serde_json::json!({
-            "version": release(), "storeSchema": LAYOUT.schema, "protocol": PROTOCOL,
+        serde_json::json!(ProgramVersion {
+            version: release().to_owned(),
+            store_schema: LAYOUT.schema.into(),
+            protocol: PROTOCOL.to_owned()
         })
         .to_string()
     } else {

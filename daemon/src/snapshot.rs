@@ -16,7 +16,7 @@ use messaging_core::time::Ms;
 use messaging_daemon_engine::{
     CompletedSnapshot, DaemonInput, FEATURE_FILES, LAYOUT, SNAPSHOT_EDITS, SaveToken,
 };
-use messaging_ipc::results::daemon::SnapshotFile;
+use messaging_ipc::methods::daemon::SnapshotFile;
 use messaging_runtime::access;
 use messaging_runtime::files as disk;
 use messaging_store::SqlStore;

@@ -14,11 +14,10 @@ pub(crate) mod suggest;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label, PersonId, SessionName};
 use messaging_core::input;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::Subject;
+use messaging_ipc::methods::people::{OnePerson, People, PeopleQuery, Search};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::Subject;
-use messaging_ipc::params::people::{OnePerson, PeopleQuery, Search};
-use messaging_ipc::results::people::People;
 use messaging_ipc::scalars::{Count, Email, Room, Str, Target};
 use messaging_ipc::shapes::{Binding, Person, Relation};
 
@@ -375,7 +374,7 @@ pub(crate) fn parse_channel_name(text: &str) -> Result<ChannelName, &'static str
 /// Errors: `no_identity` on a device that is not set up, or was removed.
 pub(crate) async fn own_person(link: &DaemonLink<'_>) -> Result<PersonId, CliError> {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
-    if let Some(identity) = status.released.identity {
+    if let Some(identity) = status.identity {
         return Ok(identity.person);
     }
     Err(match link.call::<call::DeviceStatus>(&Nothing {}).await {

@@ -13,8 +13,8 @@ use std::borrow::Borrow as _;
 
 use messaging_actions::draft::{self, DraftRequest};
 use messaging_core::code::Code;
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::held::{DraftBasis, SubmittedDraft};
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::held::{DraftBasis, SubmittedDraft};
 
 use self::question::WaitingQuestion;
 use crate::context::CliContext;

@@ -15,7 +15,7 @@ use messaging_core::input::{self, NotText};
 use messaging_core::limits::{PARTS_PER_MESSAGE, PLAINTEXT_BYTES};
 use messaging_harness::attach::{AttachmentPathError, AttachmentPolicy, FILE_BYTES};
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::params::msg::FileRoute;
+use messaging_ipc::methods::msg::FileRoute;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::Part;
 use messaging_runtime::files::PathError;

@@ -11,11 +11,10 @@ use messaging_actions::chat_text::missing_message_notes;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, ChatLine, ChatPage, ConvPage, ConversationView};
-use messaging_ipc::params::conv::{MarkRead, PageCursor, Read};
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::{ChatPage, ConvPage, MarkRead, PageCursor, Read};
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
-use messaging_ipc::shapes::Direction;
+use messaging_ipc::shapes::{ChatLine, ConversationView, Direction};
 use messaging_runtime::program::quoted;
 
 use crate::address::CliRecipient;
@@ -101,12 +100,9 @@ impl ChatViewArgs {
         params.by_time =
             !context.globals.json && self.after.is_none_or(|seq| seq > 0 && context.screen.tty);
         params.from_unread = should_mark_read && self.before.is_none() && self.after.is_none();
-        let page = fetch_page(&link, &params, view.as_ref()).await?;
-        let unread = if should_mark_read {
-            mark_shown(&link, &room, &page.lines, view.as_ref()).await?
-        } else {
-            0
-        };
+        let page = fetch_page(&link, &params).await?;
+        let unread =
+            if should_mark_read { mark_shown(&link, &room, &page.lines).await? } else { 0 };
 
         renderer.load_names(&link, &page.lines).await;
         // On a terminal the advice is printed below each message instead.
@@ -144,54 +140,27 @@ fn can_type(context: &CliContext) -> bool {
 }
 
 /// Asks for the latest messages, or those after a sequence number.
-fn page_params(
-    room: &Room,
-    thread: Option<Ulid>,
-    after: Option<u64>,
-    limit: Option<u64>,
-) -> latest::Read {
-    let params = Read {
+fn page_params(room: &Room, thread: Option<Ulid>, after: Option<u64>, limit: Option<u64>) -> Read {
+    Read {
         key: None,
         conversation: Conversation::Room(room.clone()),
         thread,
         before: None,
         after: after.map(PageCursor::Line),
         limit: limit.map(Count::clamped),
-    };
-    params.with_copies()
+        copies: true,
+        from_unread: false,
+        by_time: false,
+    }
 }
 
-/// Returns the read cursor of a daemon before 0.4.0, which has no other read marks and lists no last message.
-fn older_daemons_cursor(view: Option<&ConversationView>) -> Option<u64> {
-    view.map_or(Some(0), |view| view.last.is_none().then_some(view.read_up_to))
-}
-
-/// Fetches a page. With the conversation's `view`, it also finds the unread messages of an older daemon.
-async fn fetch_page(
-    link: &DaemonLink<'_>,
-    params: &latest::Read,
-    view: Option<&ConversationView>,
-) -> Result<ChatPage, CliError> {
-    let cursor = view.and(older_daemons_cursor(view));
-    let mut params = params.clone();
-    loop {
-        let ConvPage::Lines(mut page) = link.call::<call::ConvRead>(&params).await? else {
-            return Err(CliError::local_failure(
-                "the daemon returned an unexpected kind of page",
-                "run `messaging doctor`.",
-            ));
-        };
-        let (Some(view), Some(cursor)) = (view, cursor) else { return Ok(page) };
-
-        for line in &mut page.lines {
-            line.unread = line.direction == Direction::In && cursor < line.seq;
-        }
-        let shown = page.lines.iter().filter(|line| line.unread).count();
-        if !params.from_unread || shown as u64 >= view.unread {
-            return Ok(page);
-        }
-        params.from_unread = false;
-        params.after = Some(PageCursor::Line(cursor));
+async fn fetch_page(link: &DaemonLink<'_>, params: &Read) -> Result<ChatPage, CliError> {
+    match link.call::<call::ConvRead>(params).await? {
+        ConvPage::Lines(page) => Ok(page),
+        ConvPage::Agent { .. } => Err(CliError::local_failure(
+            "the daemon returned an unexpected kind of page",
+            "run `messaging doctor`.",
+        )),
     }
 }
 
@@ -200,23 +169,9 @@ async fn mark_shown(
     link: &DaemonLink<'_>,
     room: &Room,
     lines: &[ChatLine],
-    view: Option<&ConversationView>,
 ) -> Result<u64, CliError> {
-    let seqs: Vec<u64> = lines.iter().map(|line| line.seq).collect();
-    let mut params = MarkRead { conversation: room.clone(), up_to: 0 }.with_copies();
-
-    // An older daemon has only its cursor, which must not pass an unread message that was not shown.
-    if older_daemons_cursor(view).is_some() {
-        let cursor = link.call::<call::ConvMarkRead>(&params).await?.read_up_to;
-        let next =
-            fetch_page(link, &page_params(room, None, Some(cursor), Some(100)), None).await?.lines;
-        let passed = next
-            .iter()
-            .take_while(|line| line.direction == Direction::Out || seqs.contains(&line.seq));
-        params.up_to = passed.last().map_or(0, |line| line.seq);
-    }
-
-    params.seqs = Some(List::new(seqs)?);
+    let seqs = List::new(lines.iter().map(|line| line.seq).collect())?;
+    let params = MarkRead { conversation: room.clone(), up_to: 0, copies: true, seqs: Some(seqs) };
     Ok(link.call::<call::ConvMarkRead>(&params).await?.unread)
 }
 

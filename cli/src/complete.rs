@@ -13,14 +13,13 @@ use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{ListAgents, ListRequests};
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListRequests;
+use messaging_ipc::methods::conv::ListConversations;
+use messaging_ipc::methods::notice::ListNotices;
+use messaging_ipc::methods::people::{Contacts, ListAgents, OnePerson};
+use messaging_ipc::methods::task::ListTasks;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::conv::ListConversations;
-use messaging_ipc::params::notice::ListNotices;
-use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::params::task::ListTasks;
-use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Count, Room, SessionKey};
 
 use crate::environment::CliEnvironment;
@@ -73,9 +72,8 @@ async fn fetch_display_names(client: &Client, contacts: &Contacts) -> DisplayNam
 pub(crate) fn channels(current: &OsStr) -> Vec<CompletionCandidate> {
     let has_hash_prefix = current.to_string_lossy().starts_with('#');
     complete_from_daemon(current, |client| async move {
-        let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
-        let conversation_list =
-            client.call::<call::ConvList>(&list_params.with_copies()).await.ok()?;
+        let list_params = ListConversations { limit: Count::clamped(u64::MAX), copies: true };
+        let conversation_list = client.call::<call::ConvList>(&list_params).await.ok()?;
         let names =
             conversation_list.conversations.iter().filter_map(|view| match &view.conversation {
                 Room::Channel(name) if has_hash_prefix => Some(format!("#{name}")),
@@ -106,7 +104,7 @@ pub(crate) fn notices(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
         let list_params = ListNotices { lines: false, limit: Count::clamped(u64::MAX) };
         let notice_list = client.call::<call::NoticeList>(&list_params).await.ok()?;
-        Some(notice_list.notices.into_iter().map(|notice| notice.released.id).collect())
+        Some(notice_list.notices.into_iter().map(|notice| notice.id).collect())
     })
 }
 
@@ -121,7 +119,7 @@ pub(crate) fn own_agents(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Completes the team's members or, in a directory, the people known to this device.
 pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
-        let Ok(team) = client.call::<call::TeamShow>(&Nothing {}).await else {
+        let Ok(team) = client.call::<call::TeamList>(&Nothing {}).await else {
             let contacts = client.call::<call::ContactsList>(&Nothing {}).await.ok()?;
             let names = fetch_display_names(&client, &contacts).await;
             return Some(sorted_unique(
@@ -138,7 +136,7 @@ pub(crate) fn persons(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Completes the team's devices, as `person@label`.
 pub(crate) fn machines(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
-        let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
+        let team = client.call::<call::TeamList>(&Nothing {}).await.ok()?;
         Some(team.members.iter().map(|m| format!("{}@{}", m.person, m.label)).collect())
     })
 }
@@ -155,7 +153,7 @@ pub(crate) fn devices(current: &OsStr) -> Vec<CompletionCandidate> {
 /// Completes the team's open invites.
 pub(crate) fn invites(current: &OsStr) -> Vec<CompletionCandidate> {
     complete_from_daemon(current, |client| async move {
-        let team = client.call::<call::TeamShow>(&Nothing {}).await.ok()?;
+        let team = client.call::<call::TeamList>(&Nothing {}).await.ok()?;
         Some(team.invites.iter().map(|invite| invite.invite_id.to_string()).collect())
     })
 }

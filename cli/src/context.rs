@@ -11,12 +11,13 @@ use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::latest::{Approvals, ChatLine};
+use messaging_ipc::call::{self, Call};
+use messaging_ipc::hello::Mismatch;
 use messaging_ipc::methods::Method;
+use messaging_ipc::methods::activity::Approvals;
+use messaging_ipc::methods::conv::FindLines;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::conv::FindLines;
-use messaging_ipc::shapes::RealmKind;
+use messaging_ipc::shapes::{ChatLine, RealmKind};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
@@ -26,7 +27,7 @@ use crate::globals::GlobalArgs;
 use crate::render::{self, KeyValueList};
 use crate::screen::OutputSettings;
 use crate::screen::wrap_for_stderr;
-use crate::{access, progress, prompt, remedy};
+use crate::{access, control, progress, prompt, remedy};
 
 /// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,6 +45,8 @@ pub(crate) struct CliContext {
     /// The properties of stdout.
     pub(crate) screen: OutputSettings,
     caller: OnceLock<ProcessCallerKind>,
+    /// Set once the command has lost its daemon during a wait. The wait goes on with whichever version comes back.
+    has_lost_daemon: OnceLock<()>,
 }
 
 impl CliContext {
@@ -53,7 +56,13 @@ impl CliContext {
         environment: CliEnvironment,
         screen: OutputSettings,
     ) -> Self {
-        Self { globals, environment, screen, caller: OnceLock::new() }
+        Self {
+            globals,
+            environment,
+            screen,
+            caller: OnceLock::new(),
+            has_lost_daemon: OnceLock::new(),
+        }
     }
 
     /// Returns who runs the command. Detected once, no later than the first daemon call, because
@@ -151,7 +160,7 @@ impl CliContext {
         self.globals.timeout.map_or(TIMEOUT, Duration::from_secs)
     }
 
-    /// Connects to the daemon, which must be the same version.
+    /// Connects to the daemon, which must be the same version. A person's command restarts an older one.
     pub(crate) async fn connect(&self) -> Result<DaemonLink<'_>, CliError> {
         self.connect_for(Duration::ZERO).await
     }
@@ -160,10 +169,22 @@ impl CliContext {
     /// late.
     pub(crate) async fn connect_for(&self, patience: Duration) -> Result<DaemonLink<'_>, CliError> {
         let socket_location = self.socket_location()?;
-        let connect_future =
-            Client::connect_within(&socket_location, Socket::Admin, self.timeout());
-        let (client, events) =
-            self.with_progress("connecting to the daemon", connect_future).await?;
+        let connect = || {
+            self.with_progress("connecting to the daemon", async {
+                if self.has_lost_daemon.get().is_some() {
+                    Client::connect_to_any_version(&socket_location, Socket::Admin).await
+                } else {
+                    Client::connect_within(&socket_location, Socket::Admin, self.timeout()).await
+                }
+            })
+        };
+        let mut connected = connect().await;
+        if matches!(connected, Err(ClientError::Mismatch(Mismatch::Release { .. }))) {
+            // The box keeps this large future out of every command's own.
+            Box::pin(control::restart_if_older(self)).await?;
+            connected = connect().await;
+        }
+        let (client, events) = connected?;
         let client = client.with_timeout(self.timeout() + patience);
         Ok(DaemonLink { context: self, client, in_directory: OnceCell::new(), events })
     }
@@ -172,6 +193,7 @@ impl CliContext {
     ///
     /// Errors: as [`connect`](Self::connect), except that a missing daemon is retried.
     pub(crate) async fn connect_again(&self) -> Result<DaemonLink<'_>, CliError> {
+        self.has_lost_daemon.get_or_init(|| ());
         let mut has_printed_note = false;
         loop {
             // Sleep before the first attempt too: a stopping daemon still sends its hello, and then
@@ -377,13 +399,12 @@ impl DaemonLink<'_> {
         messaging_actions::team_repair::describe_silent_host(&status)
     }
 
-    /// Selects chat messages. An agent, an older daemon and a device that is not set up find none.
+    /// Selects chat messages. An agent and a device that is not set up find none.
     pub(crate) async fn find_chat_lines(&self, selection: &FindLines) -> Vec<ChatLine> {
         self.call::<call::ConvFind>(selection).await.unwrap_or_default().hits
     }
 
-    /// Lists the agents' permission prompts. An older daemon, or one run by a supervising host, has
-    /// none.
+    /// Lists the agents' permission prompts. A daemon that a supervising host runs has none.
     pub(crate) async fn approvals(&self) -> Approvals {
         self.call::<call::ApprovalList>(&Nothing {}).await.unwrap_or_default()
     }

@@ -3,11 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ConversationView;
-use messaging_ipc::params::conv::ListConversations;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::ListConversations;
 use messaging_ipc::scalars::{Count, Room};
-use messaging_ipc::shapes::ConversationKind;
+use messaging_ipc::shapes::{ConversationKind, ConversationView};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
@@ -45,6 +44,6 @@ pub(crate) async fn find(
 pub(crate) async fn list_conversations(
     link: &DaemonLink<'_>,
 ) -> Result<Vec<ConversationView>, CliError> {
-    let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
-    Ok(link.call::<call::ConvList>(&list_params.with_copies()).await?.conversations)
+    let list_params = ListConversations { limit: Count::clamped(u64::MAX), copies: true };
+    Ok(link.call::<call::ConvList>(&list_params).await?.conversations)
 }

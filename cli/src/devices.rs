@@ -10,7 +10,7 @@ use messaging_core::code::Code;
 use messaging_core::directory::DeviceKind;
 use messaging_core::ids::Label;
 use messaging_ipc::error::UNBOUND;
-use messaging_ipc::params::device::OwnKind;
+use messaging_ipc::methods::device::OwnKind;
 use messaging_ipc::shapes::{Binding, DeviceStatus, DeviceView, RemovalReason, Vouch};
 
 use crate::context::CliContext;

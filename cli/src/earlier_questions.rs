@@ -3,10 +3,8 @@
 
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{ExportMail, Held};
-use messaging_ipc::params::archive::SearchMail;
-use messaging_ipc::results::archive::HeldMail;
+use messaging_ipc::call;
+use messaging_ipc::methods::archive::{ExportMail, Held, HeldMail, SearchMail};
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::Direction;
 use messaging_transcripts::{CodeQuestion, QuestionSubject};
@@ -67,9 +65,11 @@ async fn export(
     link: &DaemonLink<'_>,
     questions: List<Ulid, 1, 200>,
 ) -> Result<Vec<HeldMail>, CliError> {
-    let mut params = ExportMail::default();
-    params.questions = Some(questions);
-    params.limit = Count::clamped(u64::MAX);
+    let mut params = ExportMail {
+        questions: Some(questions),
+        limit: Count::clamped(u64::MAX),
+        ..ExportMail::default()
+    };
 
     let mut mail = Vec::new();
     for _ in 0..MAX_PAGES {

@@ -8,7 +8,7 @@ use messaging_client::ClientError;
 use messaging_core::code::{Code, Failure};
 use messaging_core::ids::RelayUrl;
 use messaging_ipc::error::{RETRY_UNTIMED, Reason};
-use messaging_ipc::latest::Cause;
+use messaging_ipc::shapes::Cause;
 use messaging_runtime::files::PathError;
 use serde_json::json;
 
@@ -327,13 +327,6 @@ impl From<Failure> for CliError {
 mod tests {
     use super::*;
     use messaging_ipc::error::{KEY_REVOKED, Refusal, RpcError};
-
-    #[test]
-    fn older_daemons_relay_refusal_points_to_the_operator() {
-        let refusal = Refusal::new(Code::Forbidden, "the relay does not allow this action");
-        let fault = CliError::from(ClientError::Refused(Box::new(refusal.into())));
-        assert!(fault.remedy.contains("operator"), "{}", fault.remedy);
-    }
 
     #[test]
     fn revoked_key_error_keeps_its_remedy_in_every_command() {

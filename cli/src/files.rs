@@ -12,9 +12,9 @@ use messaging_core::file::{StoredFile, size_text};
 use messaging_core::peer_text::{FenceKind, one_line};
 use messaging_core::route::RoutePath;
 use messaging_harness::save::{FileToSave, SaveFolder, plan_files, rename_autoloaded_files};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::msg::FileRoute;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::shapes::A2aObject;
 
 use crate::context::{CliContext, DaemonLink};

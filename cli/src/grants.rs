@@ -3,10 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
-use messaging_ipc::agent_list::AgentList;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::agent_list::AgentList;
+use messaging_ipc::methods::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::{ListGrants, SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, GrantView};
 
 use crate::address::suggest::call_about_persons;
@@ -24,15 +24,12 @@ pub(crate) const fn describe_request_policy(ask: Ask, is_terminal: bool) -> &'st
     }
 }
 
-/// Returns the lists of one subject or of all. An older daemon has none.
+/// Returns the lists of one subject or of all.
 pub(crate) async fn fetch_lists(
     link: &DaemonLink<'_>,
     subject: Option<&Subject>,
 ) -> Result<Vec<AgentList>, CliError> {
-    let mut lists = match link.call::<call::GrantAgentsList>(&Nothing {}).await {
-        Err(error) if error.code == Code::DaemonMismatch => Vec::new(),
-        result => result?.lists,
-    };
+    let mut lists = link.call::<call::GrantAgentsList>(&Nothing {}).await?.lists;
     lists
         .retain(|list| subject.is_none_or(|subject| subject.person.as_ref() == Some(&list.person)));
     Ok(lists)

@@ -151,8 +151,7 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     }
     checks.extend(ancestry::check(context.caller()));
 
-    let is_compatible_daemon =
-        hello_result.is_ok_and(|hello| !hello.is_older() && hello.admit().is_ok());
+    let is_compatible_daemon = hello_result.is_ok_and(|hello| hello.admit().is_ok());
     let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
     let mut status = None;
     if let Some(link) = &link {
@@ -258,15 +257,6 @@ fn is_socket_denied(error: &ClientError) -> bool {
 fn check_daemon(greeting: &Result<messaging_ipc::hello::Hello, ClientError>) -> DoctorCheck {
     let id = "daemon";
     match greeting {
-        Ok(hello) if hello.is_older() => {
-            let message = format!(
-                "the daemon is still version {}, but this program is version {}",
-                messaging_core::peer_text::one_line(&hello.version, 40),
-                release()
-            );
-            DoctorCheck::warn(id, message, "run `messaging daemon restart`.")
-                .with_code("daemon_mismatch")
-        }
         // Two builds of the same version send the same hello, so also check whether the running
         // binary was replaced.
         Ok(hello) if hello.clone().admit().is_ok() && is_replaced(hello.pid) => {

@@ -7,16 +7,17 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Reference, Ulid};
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call;
-use messaging_ipc::deletion::{FindMessages, FoundMessage};
+use messaging_ipc::call;
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::latest::{Approval, ListRequests, RequestView};
-use messaging_ipc::params::conv::FindLines;
-use messaging_ipc::params::inbox::{GetItem, ListItems, ListSent, ReadItem};
-use messaging_ipc::params::task::{ListAll, ListTasks};
-use messaging_ipc::results::inbox::{InboxPage, ItemRead};
+use messaging_ipc::methods::consent::ListRequests;
+use messaging_ipc::methods::conv::FindLines;
+use messaging_ipc::methods::deletion::{FindMessages, FoundMessage};
+use messaging_ipc::methods::inbox::{GetItem, InboxPage, ItemRead, ListItems, ListSent, ReadItem};
+use messaging_ipc::methods::task::{ListAll, ListTasks};
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{A2aObject, InboxItem, InboxStage, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{
+    A2aObject, Approval, InboxItem, InboxStage, RequestView, TaskListItem, TaskRole,
+};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;

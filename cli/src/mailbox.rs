@@ -10,8 +10,8 @@ use messaging_core::ids::{ClientKind, SessionName};
 use messaging_core::{b64, random};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file::SessionFileRecord;
-use messaging_ipc::current::call;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::call;
+use messaging_ipc::methods::session::Register;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::entropy::SystemRandom;
@@ -172,14 +172,7 @@ impl CliMailbox {
                 "the session ticket from this agent's host could not be read",
             )
         })?;
-        let first_attempt =
-            link.call::<call::SessionRegister>(&register_params.clone().into()).await;
-        let registered = match (first_attempt, register_params.for_older_daemon()) {
-            (Err(fault), Some(older)) if fault.code == Code::InvalidRequest => {
-                link.call::<call::SessionRegister>(&older.into()).await?
-            }
-            (first_attempt, _) => first_attempt?,
-        };
+        let registered = link.call::<call::SessionRegister>(&register_params).await?;
         Ok((agent.key.clone(), registered.name))
     }
 

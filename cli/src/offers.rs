@@ -5,10 +5,9 @@ use std::path::Path;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::offer::RemoveOffer;
-use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::results::people::PersonDetail;
+use messaging_ipc::call;
+use messaging_ipc::methods::offer::RemoveOffer;
+use messaging_ipc::methods::people::{OnePerson, PersonDetail};
 use messaging_worker::offer::OffersFile;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_web::{WebListenAddress, WebSettings};
 use serde_json::json;

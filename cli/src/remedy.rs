@@ -4,8 +4,8 @@
 use messaging_actions::team_repair::TeamRepair;
 use messaging_core::code::Code;
 use messaging_daemon_engine::RelayLinkError;
-use messaging_ipc::latest::Cause;
 use messaging_ipc::methods::Method;
+use messaging_ipc::shapes::Cause;
 
 /// Returns the next step after a failure, as a sentence without `Next: `.
 pub(crate) const fn for_code(code: Code) -> &'static str {

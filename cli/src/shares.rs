@@ -6,9 +6,9 @@ pub(crate) mod refused;
 use messaging_actions::shares_file::SharesFile;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::share::ShareView;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::share::ShareView;
 use messaging_share::RunnerSettings;
 use serde_json::{Value, json};
 

@@ -20,15 +20,14 @@ use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::jcs;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{Approvals, DaemonStatus, Encryption, Notice, NoticeKind};
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::Approvals;
+use messaging_ipc::methods::notice::{Counts, ListNotices};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::notice::ListNotices;
-use messaging_ipc::results::notice::Counts;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{
-    Binding, DaemonAlarm, DaemonHealth, DaemonState, DeviceStatus, DirectoryHealth, IdentityView,
-    RealmKind, RelayState,
+    Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
+    Encryption, IdentityView, Notice, NoticeKind, RealmKind, RelayState,
 };
 use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::{Value, json};
@@ -254,7 +253,7 @@ impl StatusCommandData {
             let names = link.fetch_display_names(&channels).await;
             overview.channel_advice =
                 channels.iter().filter_map(|view| repair_advice(&names, view)).collect();
-            // An agent or an older daemon cannot list them, and `doctor` reports a damaged file.
+            // An agent cannot list them, and `doctor` reports a damaged file.
             overview.shares = ListedShare::fetch_all(context, link).await.unwrap_or_default();
             overview.workers = device_overview.worker_rows();
             overview.states = device_overview
@@ -428,11 +427,6 @@ impl StatusCommandData {
             "Encryption",
             status.encryption.as_ref().map(describe_post_quantum_coverage),
         );
-        facts.add_optional(
-            "Encryption",
-            (self.is_in_directory() && status.encryption.is_none() && status.identity.is_some())
-                .then_some(DIRECTORY_SEALING),
-        );
         if let Some(rotation) = status.rotation.as_ref().and_then(|rotation| rotation.next_at) {
             facts.add("Next key", format_future_time(screen, rotation));
         }
@@ -542,10 +536,6 @@ impl StatusCommandData {
             .collect()
     }
 }
-
-/// Says how an older daemon seals mail in a key directory.
-pub(crate) const DIRECTORY_SEALING: &str =
-    "classical: a key directory needs a daemon of version 0.4.0 for post-quantum keys";
 
 /// Says to how many of the known devices mail is sealed with X-Wing.
 pub(crate) fn describe_post_quantum_coverage(encryption: &Encryption) -> String {

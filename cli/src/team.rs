@@ -11,9 +11,9 @@ pub(crate) mod relay;
 pub(crate) mod token;
 
 use messaging_core::ids::{Label, RosterPerson};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::team;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::results::team;
 use messaging_ipc::shapes::Member;
 
 use crate::context::DaemonLink;
@@ -72,7 +72,7 @@ pub(crate) fn member_name(member: &Member) -> String {
 }
 
 pub(crate) async fn list(link: &DaemonLink<'_>) -> Result<team::TeamView, CliError> {
-    link.call::<call::TeamShow>(&Nothing {}).await
+    link.call::<call::TeamList>(&Nothing {}).await
 }
 
 #[cfg(test)]

@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{Cause, Delay, OutboxState};
-use messaging_ipc::params::inbox::OneSent;
-use messaging_ipc::shapes::Waiting;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::{OneSent, OutboxState};
+use messaging_ipc::shapes::{Cause, Delay, Waiting};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

@@ -4,10 +4,9 @@
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::url::{is_same_relay, origin};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::directory::{Directory, Find, Join};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::directory::{Find, Join};
-use messaging_ipc::results::directory::Directory;
 use messaging_ipc::shapes::{RealmKind, RelayState};
 
 use crate::context::{CliContext, DaemonLink};

@@ -5,12 +5,11 @@ use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::Wait;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::Wait;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::HealthAlarm;
-use messaging_ipc::shapes::{LoginPurpose, LoginStart, LoginState};
+use messaging_ipc::shapes::{HealthAlarm, LoginPurpose, LoginStart, LoginState};
 
 use crate::context::{AGAIN, CliContext, DaemonLink};
 use crate::error::CliError;
@@ -122,7 +121,7 @@ pub(crate) async fn describe_identity(
             loop {
                 let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
                 if status.identity.is_some() || Instant::now() >= deadline {
-                    return Ok::<_, CliError>(status.released.identity);
+                    return Ok::<_, CliError>(status.identity);
                 }
                 tokio::time::sleep(AGAIN).await;
             }

@@ -7,7 +7,7 @@
 use std::fs;
 use std::time::Duration;
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, LoginState};
 use messaging_runtime::files;

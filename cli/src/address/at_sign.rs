@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
 use super::CliRecipient;

@@ -5,9 +5,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::Address;
 use messaging_core::input;
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::PeopleQuery;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Str, Target};
 use messaging_ipc::shapes::DirectoryEntry;
 use messaging_worker::WorkerRunRecord;
@@ -83,7 +83,7 @@ impl CliRecipient {
 /// Whether an address is that of an agent on this device.
 pub(crate) async fn is_local(link: &DaemonLink<'_>, address: &Address) -> bool {
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
-    let Some(own_identity) = status.ok().and_then(|status| status.released.identity) else {
+    let Some(own_identity) = status.ok().and_then(|status| status.identity) else {
         return false;
     };
     address.person == own_identity.person
@@ -107,7 +107,7 @@ async fn find_own_agent(
         link.call::<call::ContactsList>(&Nothing {}).await.map(|contacts| contacts.entries);
     let mut own_agents = contact_entries.unwrap_or_default();
     let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
-    let Some(own_identity) = status.ok().and_then(|status| status.released.identity) else {
+    let Some(own_identity) = status.ok().and_then(|status| status.identity) else {
         return Ok(None);
     };
     own_agents.retain(|entry| {

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, SessionName};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::error::Reason;
+use messaging_ipc::methods::msg::FileRoute;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::msg::FileRoute;
 use messaging_ipc::scalars::Target;
 use messaging_ipc::shapes::SendResult;
 use messaging_worker::WorkerRunRecord;

@@ -4,7 +4,7 @@
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::input;
-use messaging_ipc::current::call::{self, Call};
+use messaging_ipc::call::{self, Call};
 use messaging_ipc::params::Nothing;
 
 use super::person::find_person;
@@ -37,7 +37,7 @@ pub(crate) async fn suggest_teammate(
     fault: CliError,
     typed: &str,
 ) -> CliError {
-    let Ok(team) = link.call::<call::TeamShow>(&Nothing {}).await else { return fault };
+    let Ok(team) = link.call::<call::TeamList>(&Nothing {}).await else { return fault };
     let member_names = || team.members.iter().map(|member| member.person.as_str());
     if typed == "me" || member_names().any(|member| member == typed) {
         return fault;

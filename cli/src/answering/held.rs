@@ -9,11 +9,10 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_draft::visible_text;
 use messaging_harness::unsent_answer::UnsentAnswer;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, HeldAsk, HoldCause, RequestText};
-use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::shapes::{A2aObject, Part};
+use messaging_ipc::call;
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, GetRequest, RequestText};
+use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
 
 use super::input::{self, UNKNOWN_KEY};
 use crate::context::{CliContext, DaemonLink};
@@ -56,7 +55,7 @@ impl HeldMessage {
             return Ok(None);
         };
         let content = link.call::<call::RequestGet>(&GetRequest { id: summary.id }).await?;
-        let recipient = summary.reasons().outgoing_to.unwrap_or_default().one_line(usize::MAX);
+        let recipient = summary.hold.outgoing_to.unwrap_or_default().one_line(usize::MAX);
         Ok(Some(Self { summary, content, recipient }))
     }
 
@@ -65,7 +64,7 @@ impl HeldMessage {
     }
 
     fn is_draft(&self) -> bool {
-        self.summary.reasons().cause == Some(HoldCause::Draft)
+        self.summary.hold.cause == Some(HoldCause::Draft)
     }
 
     /// Prints the question that it answers.
@@ -80,7 +79,7 @@ impl HeldMessage {
     /// Prints all that the recipient would get.
     pub(crate) fn show(&self, context: &CliContext) {
         let Self { summary, recipient, .. } = self;
-        let heading = match summary.reasons().cause {
+        let heading = match summary.hold.cause {
             Some(HoldCause::Draft) => format!("The draft for {recipient}:"),
             Some(HoldCause::AfterDenial) => format!(
                 "After you denied their request, your agent {} wrote to {recipient}:",
@@ -177,7 +176,7 @@ impl HeldMessage {
     }
 
     pub(crate) async fn describe_discard(&self, context: &CliContext) -> Result<String, CliError> {
-        let params = AnswerRequest { id: self.id(), answer: Answer::Decline, all: false };
+        let params = AnswerRequest::new(self.id(), Answer::Decline);
         Ok(context.connect().await?.call::<call::RequestAnswerPreview>(&params).await?.sentence)
     }
 
@@ -208,10 +207,8 @@ impl HeldMessage {
         context: &CliContext,
         answer: Answer,
         text: Option<AnswerText>,
-    ) -> Result<latest::Answered, CliError> {
-        let mut params =
-            latest::AnswerRequest::from(AnswerRequest { id: self.id(), answer, all: false });
-        params.text = text;
+    ) -> Result<Answered, CliError> {
+        let mut params = AnswerRequest { text, ..AnswerRequest::new(self.id(), answer) };
         let answered = context.connect().await?.call::<call::RequestAnswer>(&params).await;
         answered.map_err(|fault| {
             fault.with_remedy_for_code(Code::Forbidden, "type the command in your own terminal.")

@@ -9,13 +9,12 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_core::prefilter;
-use messaging_ipc::answer::{AnswerText, ReplyToRequest};
-use messaging_ipc::current::call;
-use messaging_ipc::exchange::{ExchangeState, OpenExchange};
-use messaging_ipc::latest::{self, RequestText, RequestView};
+use messaging_ipc::call;
+use messaging_ipc::methods::answer::{AnswerText, ReplyToRequest};
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, GetRequest, RequestText};
+use messaging_ipc::methods::exchange::{ExchangeState, OpenExchange};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::shapes::Direction;
+use messaging_ipc::shapes::{Direction, RequestView};
 use messaging_transcripts::CodeQuestion;
 
 use super::menu::RequestMenu;
@@ -238,12 +237,7 @@ impl WaitingQuestion {
         act: bool,
     ) -> Result<CliOutput, CliError> {
         let OpenExchange { id, session, is_reply, .. } = &self.exchange;
-        let mut params = latest::AnswerRequest::from(AnswerRequest {
-            id: *id,
-            answer: Answer::Once,
-            all: false,
-        });
-        params.act = act;
+        let mut params = AnswerRequest { act, ..AnswerRequest::new(*id, Answer::Once) };
         let answered = context
             .connect()
             .await?
@@ -272,7 +266,7 @@ impl WaitingQuestion {
     }
 
     pub(super) async fn deny(&self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let params = AnswerRequest { id: self.exchange.id, answer: Answer::Decline, all: false };
+        let params = AnswerRequest::new(self.exchange.id, Answer::Decline);
         let denied = context.connect().await?.call::<call::RequestAnswer>(&params.into()).await?;
         Ok(CliOutput::of(&denied, format!("Denied. {} will be told.\n", self.asker)))
     }

@@ -10,7 +10,7 @@ use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_draft::{DraftPlan, visible_text};
 use messaging_harness::unsent_answer::UnsentAnswer;
-use messaging_ipc::held::DraftBasis;
+use messaging_ipc::methods::held::DraftBasis;
 use messaging_transcripts::ChangeStory;
 
 use super::earlier::GivenAnswer;

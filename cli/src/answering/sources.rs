@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use messaging_draft::{DraftQuestion, StorySearch};
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{AgentView, ListAgents};
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{AgentView, ListAgents};
 use messaging_transcripts::ChangeStory;
 
 use crate::context::CliContext;

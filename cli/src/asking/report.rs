@@ -4,9 +4,8 @@
 use messaging_core::asked::Outcome;
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::ReadItem;
-use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::shapes::Waiting;
 use serde_json::{Value, json};
 

@@ -9,12 +9,11 @@ use messaging_actions::chat_text::missing_message_notes;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
-use messaging_ipc::current::call::{self, ConvSubscribe};
+use messaging_ipc::call::{self, ConvSubscribe};
 use messaging_ipc::event::{ConvChange, Event};
-use messaging_ipc::latest::{ChatLine, ConversationView};
-use messaging_ipc::params::conv::{PersonSend, Subscribe};
+use messaging_ipc::methods::conv::{PersonSend, Subscribe};
 use messaging_ipc::scalars::{Printable, Room, Str};
-use messaging_ipc::shapes::LineState;
+use messaging_ipc::shapes::{ChatLine, ConversationView, LineState};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_ui::editor::LineEditorOutcome;
 use messaging_ui::keyboard::{self, KeyboardInput, KeyboardReader, TerminalMode};
@@ -23,7 +22,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use self::output::{ChatOutputMode, write};
 use crate::chat_view::live::{CLEAR, LiveChatView};
 use crate::chat_view::transcript::ChatRenderer;
-use crate::chat_view::{can_type, fetch_page, mark_shown, older_daemons_cursor, page_params};
+use crate::chat_view::{can_type, fetch_page, mark_shown, page_params};
 use crate::context::{AGAIN, CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -233,28 +232,25 @@ impl ChatFollower {
         limit: Option<u64>,
     ) -> Result<(), ChatFollowEnd> {
         // Subscribe before fetching, so that no message is missed.
-        let newest = link.call::<ConvSubscribe>(&Subscribe::default().with_copies()).await?.seq;
+        let newest =
+            link.call::<ConvSubscribe>(&Subscribe { since: None, copies: true }).await?.seq;
         let mut params = page_params(&self.room, self.thread, None, limit);
         params.from_unread = self.reads;
         params.by_time = !self.context.globals.json;
 
         // Each page starts at the first unread message, until the latest page has that.
-        let mut page = fetch_page(link, &params, self.view.as_ref()).await?;
+        let mut page = fetch_page(link, &params).await?;
         for note in &missing_message_notes(&page) {
             stage.show_note(note)?;
         }
         self.show_page(link, stage, &page.lines).await?;
         while page.newer {
-            page = fetch_page(link, &params, None).await?;
+            page = fetch_page(link, &params).await?;
             self.show_page(link, stage, &page.lines).await?;
         }
         stage.end_history()?;
 
-        // An older daemon's page may end before the newest message.
-        self.last = match older_daemons_cursor(self.view.as_ref()).and(self.view.as_ref()) {
-            Some(_) => page.lines.last().map_or(0, |line| line.seq),
-            None => newest,
-        };
+        self.last = newest;
         self.read_new(link, stage).await
     }
 
@@ -264,7 +260,7 @@ impl ChatFollower {
         link: &DaemonLink<'_>,
         stage: &mut ChatOutputMode,
     ) -> Result<(), ChatFollowEnd> {
-        link.call::<ConvSubscribe>(&Subscribe::default().with_copies()).await?;
+        link.call::<ConvSubscribe>(&Subscribe { since: None, copies: true }).await?;
         self.read_new(link, stage).await?;
         for id in self.open.keys().copied().collect::<Vec<_>>() {
             self.refresh_delivery_state(link, stage, id).await?;
@@ -300,12 +296,9 @@ impl ChatFollower {
         stage: &mut ChatOutputMode,
     ) -> Result<(), ChatFollowEnd> {
         loop {
-            let mut page = fetch_page(
-                link,
-                &page_params(&self.room, self.thread, Some(self.last), Some(100)),
-                None,
-            )
-            .await?;
+            let mut page =
+                fetch_page(link, &page_params(&self.room, self.thread, Some(self.last), Some(100)))
+                    .await?;
             let Some(last) = page.lines.last() else { return Ok(()) };
             self.last = last.seq;
             // A script that acts on each row must not get the old messages of a newly linked device.
@@ -336,7 +329,7 @@ impl ChatFollower {
         }
 
         if self.reads && !lines.is_empty() {
-            mark_shown(link, &self.room, lines, self.view.as_ref()).await?;
+            mark_shown(link, &self.room, lines).await?;
         }
         Ok(())
     }
@@ -350,12 +343,9 @@ impl ChatFollower {
     ) -> Result<(), ChatFollowEnd> {
         let Some(seq) = self.open.get(&id).copied() else { return Ok(()) };
         let previous_seq = seq.saturating_sub(1);
-        let message_page = fetch_page(
-            link,
-            &page_params(&self.room, self.thread, Some(previous_seq), Some(1)),
-            None,
-        )
-        .await?;
+        let message_page =
+            fetch_page(link, &page_params(&self.room, self.thread, Some(previous_seq), Some(1)))
+                .await?;
         stage.load_names(link, &message_page.lines).await;
         // Stop tracking a message that retention has deleted.
         let Some(line) = message_page.lines.first().filter(|line| line.id == id) else {

@@ -7,8 +7,7 @@
 use std::collections::BTreeMap;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::ChatLine;
-use messaging_ipc::shapes::LineState;
+use messaging_ipc::shapes::{ChatLine, LineState};
 use messaging_ui::editor::LineEditor;
 
 use crate::chat_view::transcript::{ChatRenderer, MARK, delivery_mark};

@@ -10,8 +10,7 @@ use messaging_actions::chat_text::{
 };
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_ipc::latest::{ChatLine, CopySource, Delay};
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{ChatLine, CopySource, Delay, Direction, LineState};
 
 use crate::context::DaemonLink;
 use crate::render::{

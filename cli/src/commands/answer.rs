@@ -2,7 +2,7 @@
 //! Spec: §11 "Answers"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::held::DraftBasis;
+use messaging_ipc::methods::held::DraftBasis;
 
 use crate::answering::held::HeldMessage;
 use crate::answering::question::WaitingQuestion;

@@ -5,10 +5,9 @@ use messaging_core::code::Code;
 use messaging_core::directory::LinkRequest;
 use messaging_core::keys::fingerprint;
 use messaging_core::limits::TICKET_CHARS;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::{Approve as Params, ApproveAsk, ApprovePreview};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Approve as Params, ApprovePreview};
-use messaging_ipc::results::device::ApproveAsk;
 use messaging_ipc::scalars::Sas;
 
 use crate::account::sign_in;

@@ -1,9 +1,9 @@
 //! `messaging away`.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::SetAway;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::activity::SetAway;
 use serde_json::json;
 
 use crate::context::CliContext;

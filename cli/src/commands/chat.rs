@@ -7,11 +7,10 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ConversationView;
-use messaging_ipc::params::conv::{ListConversations, MarkRead};
-use messaging_ipc::scalars::Count;
-use messaging_ipc::scalars::Target;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::{ListConversations, MarkRead};
+use messaging_ipc::scalars::{Count, Target};
+use messaging_ipc::shapes::ConversationView;
 
 use crate::address::CliRecipient;
 use crate::address::suggest::suggest_teammate;
@@ -87,8 +86,10 @@ async fn mark_all_read(context: &CliContext, with: Option<&str>) -> Result<CliOu
     };
     if let Some(room) = &only {
         // This marks nothing, but refuses an unknown conversation.
-        link.call::<call::ConvMarkRead>(&MarkRead { conversation: room.clone(), up_to: 0 }.into())
-            .await?;
+        link.call::<call::ConvMarkRead>(
+            &MarkRead { conversation: room.clone(), up_to: 0, copies: true, seqs: None }.into(),
+        )
+        .await?;
     }
 
     let mut marked = 0;
@@ -97,7 +98,12 @@ async fn mark_all_read(context: &CliContext, with: Option<&str>) -> Result<CliOu
             && view.unread > 0
             && only.as_ref().is_none_or(|room| *room == view.conversation)
         {
-            let params = MarkRead { conversation: view.conversation.clone(), up_to }.with_copies();
+            let params = MarkRead {
+                conversation: view.conversation.clone(),
+                up_to,
+                copies: true,
+                seqs: None,
+            };
             marked +=
                 view.unread.saturating_sub(link.call::<call::ConvMarkRead>(&params).await?.unread);
         }
@@ -110,8 +116,8 @@ async fn mark_all_read(context: &CliContext, with: Option<&str>) -> Result<CliOu
 
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
-    let list_params = ListConversations { limit: Count::clamped(u64::MAX) };
-    let conversation_list = link.call::<call::ConvList>(&list_params.with_copies()).await?;
+    let list_params = ListConversations { limit: Count::clamped(u64::MAX), copies: true };
+    let conversation_list = link.call::<call::ConvList>(&list_params).await?;
     let mut table =
         OutputTable::new(&["WITH", "UNREAD", "LAST", "MEMBERS"], "No conversations yet.");
     let names = DisplayNames::of(&link, &conversation_list).await;

@@ -4,10 +4,10 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::stage::Stage;
-use messaging_ipc::current::call;
-use messaging_ipc::deletion::{ClearChat, Deletion, FoundKind, FoundMessage, OneMessage};
-use messaging_ipc::params::conv::OneLine;
-use messaging_ipc::params::people;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::OneLine;
+use messaging_ipc::methods::deletion::{ClearChat, Deletion, FoundKind, FoundMessage, OneMessage};
+use messaging_ipc::methods::people;
 use messaging_ipc::shapes::LineState;
 
 use crate::address::CliRecipient;
@@ -90,7 +90,7 @@ async fn is_undelivered(link: &DaemonLink<'_>, message: &FoundMessage) -> bool {
     let id = message.id;
     match message.kind {
         FoundKind::Chat => {
-            let line = link.call::<call::ConvLine>(&OneLine { id }.into()).await;
+            let line = link.call::<call::ConvLine>(&OneLine { id, copies: false }.into()).await;
             line.is_ok_and(|line| matches!(line.state, Some(LineState::Sent | LineState::Held)))
         }
         FoundKind::Mail => {

@@ -3,9 +3,8 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::PersonId;
-use messaging_ipc::current::call;
-use messaging_ipc::params::identity::Erase as Params;
-use messaging_ipc::results::identity::{ErasePreview, Erased};
+use messaging_ipc::call;
+use messaging_ipc::methods::identity::{Erase as Params, ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
 use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};

@@ -18,10 +18,9 @@ use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_harness::save;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{Held, HeldPage};
+use messaging_ipc::call;
+use messaging_ipc::methods::archive::{ExportMail, Held, HeldPage};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::archive::ExportMail;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::A2aObject;
 use serde_json::json;
@@ -110,7 +109,7 @@ impl ExportArgs {
             Some(with) => Some(with.resolve(&link).await?),
             None => None,
         };
-        let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
+        let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
         let me = identity.map(|identity| format!("{}@{}", identity.person, identity.label));
 
         let mut folder = ExportFolder::open(&self.to)?;
@@ -139,8 +138,14 @@ impl ExportArgs {
         manifest.with = peer_filter.as_ref().map(ToString::to_string);
         manifest.since = since;
 
-        let export_params =
-            ExportMail { with: peer_filter.clone(), since, cursor: None, limit: Count::default() };
+        let export_params = ExportMail {
+            with: peer_filter.clone(),
+            since,
+            cursor: None,
+            limit: Count::default(),
+            copies: true,
+            questions: None,
+        };
         let attachments_by_message = context
             .with_progress(
                 "reading the mail",
@@ -211,8 +216,7 @@ async fn export_messages(
     let mut names = DisplayNames::default();
     let mut attachments_by_message = BTreeMap::new();
     loop {
-        let HeldPage { entries, cursor, .. } =
-            link.call::<call::MailExport>(&ask.clone().with_copies()).await?;
+        let HeldPage { entries, cursor, .. } = link.call::<call::MailExport>(&ask).await?;
         let persons: Vec<&PersonId> = entries.iter().map(other_person).collect();
         names.load_more(link, &persons).await;
         for entry in &entries {

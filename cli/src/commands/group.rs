@@ -4,9 +4,9 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{GroupName, SessionName};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::group::{ChangeGroup, GroupAction};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::group::{ChangeGroup, GroupAction};
 use messaging_ipc::scalars::List;
 
 use crate::complete;

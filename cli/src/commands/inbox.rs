@@ -6,8 +6,8 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
-use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::ListItems;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 

@@ -15,9 +15,9 @@ use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson};
 use messaging_core::roster::Role;
 use messaging_core::route::RelayRoute;
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
+use messaging_ipc::shapes::DaemonStatus;
 use messaging_runtime::files::{self, IoResultExt as _};
 use serde_json::json;
 

@@ -153,7 +153,7 @@ async fn plan_hosting(
     }
 
     let hosted_relay = HostedRelayConfig::read(&context.home()?).map(|hosting| hosting.relay);
-    let reach = match fetch_daemon_status(&link).await?.released.relay.url {
+    let reach = match fetch_daemon_status(&link).await?.relay.url {
         None => reach.or_default_rendezvous(context)?,
         Some(_) if !reach.has_any_option() => return Ok(None),
         // An invitation with a route leads only through its server, so one that is down must give way to the address.

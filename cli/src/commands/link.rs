@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::{Link as Params, Linked};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::Link as Params;
-use messaging_ipc::results::device::Linked;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
 use crate::account::realm::ensure_joined;

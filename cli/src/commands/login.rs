@@ -9,11 +9,10 @@ mod status;
 
 use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::Cause;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::Login as Params;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::Login as Params;
-use messaging_ipc::shapes::{Binding, RealmKind};
+use messaging_ipc::shapes::{Binding, Cause, RealmKind};
 
 use super::init::InitStepsArgs;
 use crate::account::realm::{self, ensure_joined};

@@ -5,9 +5,9 @@ mod add;
 
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::call;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
+use messaging_ipc::methods::people::ListAgents;
 use messaging_runtime::exit_with_parent;
 use messaging_worker::home_file::HomeFileError;
 use messaging_worker::offer::{self, OfferRequester, OffersFile};

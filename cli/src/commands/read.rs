@@ -9,15 +9,13 @@ use messaging_actions::wording::describe_file_expiry;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::OneLine;
+use messaging_ipc::methods::inbox::{GetItem, ItemRead, ListItems, ReadItem};
+use messaging_ipc::methods::task::Get as GetTask;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::conv::OneLine;
-use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
-use messaging_ipc::params::task::Get as GetTask;
-use messaging_ipc::results::inbox::ItemRead;
 use messaging_ipc::scalars::{Count, SessionKey};
-use messaging_ipc::shapes::{A2aObject, InboxItem, StageAt};
+use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, StageAt};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -126,7 +124,7 @@ impl ReadArgs {
     /// Lists the person's questions that were denied before delivery, newest first. No message says so.
     async fn list_unread_denials(&self, link: &DaemonLink<'_>) -> Vec<Ulid> {
         let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
-        let exchanges = attention.exchanges.into_iter().flatten().rev();
+        let exchanges = attention.exchanges.into_iter().rev();
         exchanges
             .filter(|open| open.denied && open.session == self.mailbox && open.task_id.is_none())
             .map(|open| open.id)
@@ -236,7 +234,7 @@ impl ReadArgs {
                 author(&found.task.peer).to_owned(),
                 false,
             )
-        } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id }.with_copies()).await {
+        } else if let Ok(line) = link.call::<call::ConvLine>(&OneLine { id, copies: true }).await {
             if self.save.is_some() && line.files.is_empty() {
                 let remedy = "if its text names one, it arrived before your upgrade and was dropped: ask the sender to send it again.";
                 return Err(CliError::new(

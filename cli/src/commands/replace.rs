@@ -3,9 +3,8 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use messaging_ipc::current::call;
-use messaging_ipc::params::identity::Replace as Params;
-use messaging_ipc::results::identity::Replaced;
+use messaging_ipc::call;
+use messaging_ipc::methods::identity::{Replace as Params, Replaced};
 
 use crate::account::sign_in::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
 use crate::context::CliContext;

@@ -5,10 +5,10 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::chat_text::copy_mark;
 use messaging_actions::names::DisplayNames;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ChatLine;
-use messaging_ipc::params::conv::Search as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::Search as Params;
 use messaging_ipc::scalars::{Count, Str};
+use messaging_ipc::shapes::ChatLine;
 
 use super::mail::MailSearchArgs;
 use crate::address::CliRecipient;
@@ -63,8 +63,8 @@ impl SearchArgs {
             && !self.query.trim().is_empty();
         let mail_search =
             includes_mail.then(|| MailSearchArgs::of(self.query.as_str().to_owned(), self.limit));
-        let search_params = Params { query: self.query, conversation, limit };
-        let search_results = link.call::<call::Search>(&search_params.with_copies()).await?;
+        let search_params = Params { query: self.query, conversation, limit, copies: true };
+        let search_results = link.call::<call::Search>(&search_params).await?;
         let mut table =
             OutputTable::new(&["WITH", "SEQ", "WHEN", "WHO", "TEXT"], "No chat messages found.");
         let names = DisplayNames::of(&link, &search_results.hits).await;

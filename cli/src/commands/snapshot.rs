@@ -7,9 +7,8 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::params::daemon::Snapshot;
-use messaging_ipc::results::daemon::{SnapshotFile, Snapshotted};
+use messaging_ipc::call;
+use messaging_ipc::methods::daemon::{Snapshot, SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
 use messaging_store::SqlStore;

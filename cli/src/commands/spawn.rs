@@ -11,7 +11,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, GroupName, SessionName};
 use messaging_harness::caller;
 use messaging_harness::table::Harness;
-use messaging_ipc::results::worker::{OneWorker, WaitedWorkers};
+use messaging_ipc::methods::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::ancestry::ProcessAncestry;

@@ -11,8 +11,8 @@ use messaging_harness::setup::{
     HarnessSetupPlan, InstalledHarnessSetup, OtherAccount, SettingsBackup, SetupError,
 };
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
-use messaging_ipc::params::worker::{ListWorkers, StopWorkers};
+use messaging_ipc::call;
+use messaging_ipc::methods::worker::{ListWorkers, StopWorkers};
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::files::{self, PathError};
 use messaging_runtime::hosting::HostedRelayConfig;

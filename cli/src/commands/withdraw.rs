@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::deletion::{DeviceWithdrawal, FoundKind, OneMessage, WithdrawalState};
+use messaging_ipc::call;
+use messaging_ipc::methods::deletion::{DeviceWithdrawal, FoundKind, OneMessage, WithdrawalState};
 
 use crate::context::CliContext;
 use crate::error::CliError;

@@ -15,11 +15,10 @@ mod work;
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::scope::Allow;
+use messaging_ipc::methods::worker::{Retire, SetScope, StopWorkers, WaitedWorkers};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::scope::Allow;
-use messaging_ipc::params::worker::{Retire, SetScope, StopWorkers};
-use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::{EndReason, WorkerScope};
 use serde_json::json;
@@ -227,13 +226,11 @@ impl WorkersArgs {
                     .collect();
                 text += &text::earlier_reports(context, &record);
 
-                // An older daemon has no allow lists.
                 let scopes = worker_client
                     .link
                     .call::<call::ScopeList>(&KeyOnly { key: mailbox_key })
-                    .await
-                    .map(|found| found.scopes)
-                    .unwrap_or_default();
+                    .await?
+                    .scopes;
                 if let Some(own) =
                     scopes.iter().find(|scope| scope.agent == name && !scope.allowed.is_empty())
                 {

@@ -40,9 +40,18 @@ pub(crate) struct DaemonStartOutcome {
 
 /// Starts this executable as the home's daemon, unless one is running, and waits for its hello.
 ///
-/// Errors: `daemon_mismatch` for a daemon of another version, which is never replaced; the daemon's
+/// Errors: `daemon_mismatch` for a daemon of another version that may not be restarted; the daemon's
 /// own error if it fails to start.
 pub(crate) async fn start(
+    context: &CliContext,
+    wait: Duration,
+) -> Result<DaemonStartOutcome, CliError> {
+    Box::pin(super::restart_if_older(context)).await?;
+    start_if_stopped(context, wait).await
+}
+
+/// Does the same as [`start`], but leaves any running daemon alone.
+pub(super) async fn start_if_stopped(
     context: &CliContext,
     wait: Duration,
 ) -> Result<DaemonStartOutcome, CliError> {
@@ -88,11 +97,12 @@ pub(crate) async fn start(
 ///
 /// Errors: as [`start`], if that function would refuse to start or use this home's daemon.
 pub(crate) async fn is_running(context: &CliContext) -> Result<bool, CliError> {
+    Box::pin(super::restart_if_older(context)).await?;
     Ok(running_pid(&own_socket_location(context)?).await?.is_some())
 }
 
 /// Returns the socket location for a daemon that this user starts.
-fn own_socket_location(context: &CliContext) -> Result<Place, CliError> {
+pub(super) fn own_socket_location(context: &CliContext) -> Result<Place, CliError> {
     if context.globals.run.is_some()
         || (context.globals.home.is_none() && context.environment.run.is_some())
     {
@@ -175,7 +185,7 @@ fn daemon_command(home: &Path) -> Result<std::process::Command, CliError> {
 }
 
 /// Returns the pid of the running daemon, if any. Fails if it is another version.
-async fn running_pid(place: &Place) -> Result<Option<u32>, CliError> {
+pub(super) async fn running_pid(place: &Place) -> Result<Option<u32>, CliError> {
     match hello(place, Socket::Admin).await {
         Ok(hello) => {
             let hello = hello.admit().map_err(ClientError::Mismatch)?;

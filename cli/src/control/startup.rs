@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_actions::shares_file::SharesFile;
-use messaging_client::{Socket, hello};
+use messaging_client::Place;
 use messaging_web::WebSettings;
 
 use crate::context::CliContext;
@@ -22,8 +22,8 @@ pub(crate) struct DaemonStartupPlan {
     /// The user service, or why there is none.
     service: Result<DaemonUserService, String>,
     must_install: bool,
-    /// Why the running daemon must restart, as the end of the plan's step.
-    restart: Option<&'static str>,
+    /// Whether the running daemon must restart, so that launchd reads the new service file.
+    must_restart: bool,
     /// The offers and the phone page that start with the daemon, if it is stopped.
     pub(crate) resumed: Vec<String>,
 }
@@ -50,26 +50,11 @@ impl DaemonStartupPlan {
             },
             Err(fault) => (Err(fault.message.into_owned()), false),
         };
-        let is_outdated = is_running
-            && hello(&context.socket_location()?, Socket::Admin)
-                .await
-                .is_ok_and(|daemon| daemon.is_older());
-        let restart_reason = if is_outdated {
-            Some("which is an older version")
-        } else {
-            (is_running && must_install && is_rewritten)
-                .then_some("so that launchd reads the new service file")
-        };
+        let must_restart = is_running && must_install && is_rewritten;
 
         let resumed_remote_access =
             if is_running { Vec::new() } else { describe_remote_access(&context.home()?) };
-        Ok(Self {
-            is_running,
-            service,
-            must_install,
-            restart: restart_reason,
-            resumed: resumed_remote_access,
-        })
+        Ok(Self { is_running, service, must_install, must_restart, resumed: resumed_remote_access })
     }
 
     /// Describes the planned steps.
@@ -86,7 +71,9 @@ impl DaemonStartupPlan {
             .flatten()
             .chain((!self.is_running).then(|| "Start the daemon".to_owned()))
             .chain(self.resumed.iter().map(|what| format!("Resume {what}")))
-            .chain(self.restart.map(|why| format!("Restart the daemon, {why}")))
+            .chain(self.must_restart.then(|| {
+                "Restart the daemon, so that launchd reads the new service file".to_owned()
+            }))
             .collect()
     }
 
@@ -100,7 +87,7 @@ impl DaemonStartupPlan {
                 self.service = Err(cause);
             }
         }
-        if self.restart.is_some() {
+        if self.must_restart {
             control::stop(context).await?;
         }
         self.start(context).await
@@ -113,7 +100,7 @@ impl DaemonStartupPlan {
             && let Ok(service) = &self.service
         {
             match service.start() {
-                Ok(()) => wait_for_daemon(context).await?,
+                Ok(()) => wait_for_daemon(&context.socket_location()?).await?,
                 Err(cause) => context.print_note(&format!(
                     "Warning: the daemon starts outside its service this time, because {cause}"
                 )),
@@ -130,7 +117,7 @@ impl DaemonStartupPlan {
     pub(crate) async fn start_as_at_login(&self, context: &CliContext) -> Result<(), CliError> {
         let Ok(service) = &self.service else { return self.start(context).await };
         if service.start().is_ok() {
-            wait_for_daemon(context).await?;
+            wait_for_daemon(&context.socket_location()?).await?;
         }
         if control::is_running(context).await? {
             return Ok(());
@@ -172,9 +159,9 @@ impl DaemonStartupPlan {
 }
 
 /// Waits a few seconds at most for the service to start the daemon.
-async fn wait_for_daemon(context: &CliContext) -> Result<(), CliError> {
+pub(super) async fn wait_for_daemon(place: &Place) -> Result<(), CliError> {
     for _ in 0..MAX_SERVICE_POLLS {
-        if control::is_running(context).await? {
+        if control::start::running_pid(place).await?.is_some() {
             break;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Place, Socket, hello};
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::hello::{Hello, Mismatch};
 use messaging_ipc::methods::Method;
 use messaging_ipc::params::Nothing;

@@ -5,16 +5,14 @@
 use messaging_client::Client;
 use messaging_core::ids::Ulid;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::call::{self, MsgSend};
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::ListRequests;
-use messaging_ipc::latest::{ConvPage, HeldAsk, RequestView};
-use messaging_ipc::params::consent::{Answer, AnswerRequest};
-use messaging_ipc::params::conv::{PersonSend, Read};
-use messaging_ipc::params::msg;
-use messaging_ipc::params::task::Update;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, ListRequests};
+use messaging_ipc::methods::conv::{ConvPage, PersonSend, Read};
+use messaging_ipc::methods::msg;
+use messaging_ipc::methods::task::Update;
 use messaging_ipc::scalars::{Conversation, List, Room, Str, Target};
-use messaging_ipc::shapes::{A2aObject, Part, TaskOrMessage};
+use messaging_ipc::shapes::{A2aObject, HeldAsk, Part, RequestView, TaskOrMessage};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -39,7 +37,7 @@ pub(super) async fn approve_next_request(
         "waits",
         format!("{} from {} for {}", held_request.id, held_request.address, held_request.to),
     );
-    let params = AnswerRequest { id: held_request.id, answer, all: false };
+    let params = AnswerRequest::new(held_request.id, answer);
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
     printer.print_fact("what it means", &preview.sentence);
     bob.call::<call::RequestAnswer>(&params.into()).await?;
@@ -91,6 +89,9 @@ pub(super) async fn run_chat_step(
         before: None,
         after: None,
         limit: None,
+        copies: false,
+        from_unread: false,
+        by_time: false,
     };
     let deadline = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < deadline {

@@ -10,13 +10,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ClientKind, Label, RelayUrl, RosterPerson, SessionName, TeamName};
 use messaging_core::stage::Stage;
 use messaging_core::{b64, jcs, random};
-use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::call::{self, MsgSend};
 use messaging_ipc::event::Event;
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::params::inbox::ReadItem;
-use messaging_ipc::params::session::Register;
-use messaging_ipc::params::{KeyOnly, Nothing, msg, team};
-use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::methods::consent::Answer;
+use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
+use messaging_ipc::methods::session::Register;
+use messaging_ipc::methods::{msg, team};
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::{Count, List, Secret, SessionKey, Target};
 use messaging_ipc::shapes::{InboxItem, Part, SessionState, SessionTier};
 use messaging_runtime::entropy::SystemRandom;
@@ -200,6 +200,7 @@ async fn create_team(
         team: TeamName::parse("garden")?,
         person: RosterPerson::parse("alice")?,
         label: Label::parse("desk")?,
+        relay_key: None,
     };
     let created = alice.call::<call::TeamCreate>(&create_params).await?;
     printer.print_fact("team", format!("garden, {}", created.team));

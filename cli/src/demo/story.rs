@@ -3,9 +3,8 @@
 
 use std::path::Path;
 
-use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::ReadItem;
-use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
 use serde_json::Value;

@@ -4,10 +4,10 @@
 use messaging_core::code::Code;
 use messaging_core::ids::MachineId;
 use messaging_core::keys::fingerprint;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::UnconfirmedDevice;
+use messaging_ipc::methods::device::ConfirmDevice;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::ConfirmDevice;
-use messaging_ipc::results::activity::UnconfirmedDevice;
 use serde_json::json;
 
 use crate::context::{CliContext, DaemonLink};

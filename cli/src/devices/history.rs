@@ -6,10 +6,9 @@ use std::time::Duration;
 use messaging_core::ids::{Label, MachineId};
 use messaging_core::keys::fingerprint;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::history::{HistoryLink, HistoryLinkState, SetLink};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::history::SetLink;
-use messaging_ipc::results::history::{HistoryLink, HistoryLinkState};
 
 use super::confirming;
 use crate::context::{CliContext, DaemonLink};
@@ -42,12 +41,12 @@ pub(crate) async fn add(
     )))
 }
 
-/// Lists the person's other devices. An older daemon can link none.
+/// Lists the person's other devices.
 pub(crate) async fn other_devices(link: &DaemonLink<'_>) -> Option<Vec<HistoryLink>> {
     Some(link.call::<call::HistoryList>(&Nothing {}).await.ok()?.devices)
 }
 
-/// Whether a command may add a question to those that it was released with.
+/// Whether a command may add a question that scripts do not expect.
 pub(crate) fn may_offer(context: &CliContext) -> bool {
     prompt::can_ask() && !context.globals.yes && !context.globals.json
 }

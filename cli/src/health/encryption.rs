@@ -1,11 +1,10 @@
 //! Checks whether recorded mail would withstand a quantum computer.
 //! Spec: §5 "Post-quantum sealing"
 
-use messaging_ipc::latest::DaemonStatus;
-use messaging_ipc::shapes::RealmKind;
+use messaging_ipc::shapes::{DaemonStatus, RealmKind};
 
 use crate::health::DoctorCheck;
-use crate::status_report::{DIRECTORY_SEALING, describe_post_quantum_coverage};
+use crate::status_report::describe_post_quantum_coverage;
 
 const ID: &str = "encryption";
 /// The most devices that the check names. `status --json` has all.
@@ -17,12 +16,6 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
         let kind = if group.contains("MLKEM") { "post-quantum" } else { "classical" };
         format!("; TLS to the relay uses {group} ({kind})")
     });
-    if status.realm.kind == RealmKind::Directory
-        && status.encryption.is_none()
-        && status.identity.is_some()
-    {
-        return Some(DoctorCheck::ok(ID, DIRECTORY_SEALING.to_owned() + &tls.unwrap_or_default()));
-    }
     let Some(encryption) = &status.encryption else {
         return tls.map(|tls| DoctorCheck::ok(ID, format!("classical from end to end{tls}")));
     };

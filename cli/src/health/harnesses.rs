@@ -15,9 +15,8 @@ use messaging_harness::setup::{
 };
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::version::HarnessVersion;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::results::people::{AgentState, AgentView};
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{AgentState, AgentView, ListAgents};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::harness_setup::errors::{describe, to_cli_error};
@@ -499,6 +498,6 @@ fn check_wake_processes(
 async fn list_open_agents(link: Option<&DaemonLink<'_>>) -> Vec<AgentView> {
     let Some(link) = link else { return Vec::new() };
     let listed = link.call::<call::AgentsList>(&ListAgents::ALL).await;
-    let agents = listed.into_iter().flat_map(|list| list.agents).map(|agent| agent.released);
+    let agents = listed.into_iter().flat_map(|list| list.agents);
     agents.filter(|agent| matches!(agent.state, AgentState::Idle | AgentState::Busy)).collect()
 }

@@ -6,8 +6,7 @@ use std::net::TcpListener;
 use std::path::Path;
 
 use messaging_core::code::Code;
-use messaging_ipc::latest::{Cause, DaemonStatus};
-use messaging_ipc::shapes::RelayState;
+use messaging_ipc::shapes::{Cause, DaemonStatus, RelayState};
 use messaging_runtime::hosting::HostedRelayConfig;
 use messaging_runtime::protected_folders::{FolderAccess, ProtectedFoldersFile};
 use messaging_web::WebSettings;

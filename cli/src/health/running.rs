@@ -6,9 +6,8 @@ use messaging_actions::team_repair::{TeamRepair, describe_silent_host};
 use messaging_actions::wording::{count_with_noun, describe_judge_failure};
 use messaging_core::limits::RETAINED_KEYS;
 use messaging_daemon_engine::{LAYOUT, TWIN};
-use messaging_ipc::latest::Cause;
 use messaging_ipc::shapes::{
-    Binding, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState,
+    Binding, Cause, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState,
 };
 
 use crate::health::{DoctorCheck, encryption};

@@ -6,7 +6,7 @@ use std::path::Path;
 use messaging_core::ids::SessionName;
 use messaging_harness::session_facts::{SessionFact, SessionFacts};
 use messaging_harness::table::Harness;
-use messaging_ipc::results::people::AgentView;
+use messaging_ipc::methods::people::AgentView;
 
 use super::DoctorCheck;
 use crate::config_file::check::{ConfigCheckOutcome, check_file};

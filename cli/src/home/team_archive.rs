@@ -6,11 +6,10 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::error::TURNED_AWAY;
-use messaging_ipc::latest::{Cause, DaemonStatus};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::shapes::{Binding, RealmKind};
+use messaging_ipc::shapes::{Binding, Cause, DaemonStatus, RealmKind};
 use messaging_runtime::files::{self as disk, IoResultExt as _, PathError};
 use messaging_worker::WorkerRunRecord;
 

@@ -3,8 +3,7 @@
 
 use messaging_core::ids::SessionName;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::AgentView;
-use messaging_ipc::results::people::AgentState;
+use messaging_ipc::methods::people::{AgentState, AgentView};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;

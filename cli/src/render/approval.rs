@@ -3,7 +3,7 @@
 
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::permission;
-use messaging_ipc::latest::Approval;
+use messaging_ipc::shapes::Approval;
 
 use crate::render::detail::render_detail;
 use crate::render::wrap_with_prefix;

@@ -7,7 +7,7 @@ use messaging_actions::detail::ItemDetail;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::stage::{Stage, Track};
-use messaging_ipc::results::task::OneTask;
+use messaging_ipc::methods::task::OneTask;
 use messaging_ipc::shapes::{FollowUp, TaskRecord};
 
 use crate::render::detail::render_facts;

@@ -3,8 +3,8 @@
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OnePerson;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{Relation, Waiting};
 

@@ -3,7 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::limits::A2A_ID_CHARS;
-use messaging_ipc::params::msg;
+use messaging_ipc::methods::msg;
 use messaging_ipc::scalars::{Metadata, Printable, SessionKey, Target};
 use messaging_ipc::shapes::REPLY_EXTENSION;
 use serde_json::json;

@@ -2,8 +2,8 @@
 //! Spec: §6.9 "Contact cards"
 
 use messaging_core::ids::Address;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OnePerson;
 use messaging_ipc::shapes::{Ask, Relation};
 
 use crate::address::own_person;

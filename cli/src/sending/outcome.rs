@@ -6,11 +6,11 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::stage::Stage;
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListAgents;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::OneSent;
+use messaging_ipc::methods::people::ListAgents;
+use messaging_ipc::methods::session::GUEST_CLIENT;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::inbox::OneSent;
-use messaging_ipc::params::session::GUEST_CLIENT;
 use messaging_ipc::shapes::{Expect, SendResult, Waiting};
 use messaging_runtime::clock;
 
@@ -34,7 +34,7 @@ pub(super) async fn may_need_approval(link: &DaemonLink<'_>, result: &SendResult
 
 /// Whether presence lists a full address as a share.
 pub(crate) async fn is_share(link: &DaemonLink<'_>, address: &str) -> bool {
-    has_client_kind(link, address, messaging_ipc::share::CLIENT_KIND).await
+    has_client_kind(link, address, messaging_ipc::methods::share::CLIENT_KIND).await
 }
 
 /// Says where a message to a tau contact is. For its guest session, `delivered` means only that this device has it.
@@ -231,12 +231,12 @@ const fn expected_delivery_hint(expect: Expect) -> &'static str {
     }
 }
 
-/// Whether the recipient has approved a held message. An older daemon does not know.
+/// Whether the recipient has approved a held message.
 pub(crate) async fn is_approved(link: &DaemonLink<'_>, id: Ulid) -> bool {
     link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.approved)
 }
 
-/// Whether a refusal came from this device. An older daemon does not know.
+/// Whether a refusal came from this device.
 pub(crate) async fn is_refused_here(link: &DaemonLink<'_>, id: Ulid) -> bool {
     link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.refused_here)
 }

@@ -4,8 +4,8 @@
 use std::path::PathBuf;
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::GetItem;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
 

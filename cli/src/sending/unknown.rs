@@ -2,7 +2,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Target};

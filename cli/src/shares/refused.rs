@@ -2,9 +2,9 @@
 //! Spec: §11 "Shares"
 
 use messaging_core::ids::{PersonId, SessionName};
-use messaging_ipc::agent_list::ExchangeDirection;
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::ListGrants;
+use messaging_ipc::call;
+use messaging_ipc::methods::agent_list::ExchangeDirection;
+use messaging_ipc::methods::consent::ListGrants;
 use messaging_ipc::shapes::{Ask, ChatLevel, GrantSubject};
 use serde_json::json;
 

@@ -1,8 +1,7 @@
 //! Says why the relay connection fails at present.
 //! Spec: §11
 
-use messaging_ipc::latest::{Cause, DaemonStatus};
-use messaging_ipc::shapes::{RelayState, RelayView};
+use messaging_ipc::shapes::{Cause, DaemonStatus, RelayState, RelayView};
 
 /// Returns the last relay error, unless it predates the current connection.
 pub(crate) fn current_relay_error(relay: &RelayView) -> Option<&str> {
@@ -12,9 +11,7 @@ pub(crate) fn current_relay_error(relay: &RelayView) -> Option<&str> {
 
 /// Returns the cause of [`current_relay_error`], if waiting does not fix it.
 pub(crate) fn current_relay_error_cause(status: &DaemonStatus) -> Option<Cause> {
-    current_relay_error(&status.relay)
-        .and(status.relay_cause)
-        .filter(|cause| *cause != Cause::Unknown)
+    current_relay_error(&status.relay).and(status.relay_cause)
 }
 
 /// Returns the next step for [`current_relay_error`], if waiting does not fix it.

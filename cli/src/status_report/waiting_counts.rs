@@ -2,9 +2,8 @@
 //! Spec: §11
 
 use messaging_actions::wording::count_with_noun;
-use messaging_ipc::current::call;
-use messaging_ipc::params::notice::ListNotices;
-use messaging_ipc::results::notice::Counts;
+use messaging_ipc::call;
+use messaging_ipc::methods::notice::{Counts, ListNotices};
 
 use crate::context::DaemonLink;
 use crate::error::CliError;

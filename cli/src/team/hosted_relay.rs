@@ -16,7 +16,7 @@ use messaging_core::file::size_text;
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::roster::Role;
 use messaging_core::route::{RelayRoute, Rendezvous};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::Member;
 use messaging_runtime::files::{self, IoResultExt as _};
@@ -113,7 +113,7 @@ impl HostingPlan {
             is_alone = team.members.len() == 1 && team.invites.is_empty();
             let status = link.call::<call::DaemonStatus>(&Nothing {}).await?;
             old_route = status.relay_route;
-            old_relay = status.released.relay.url;
+            old_relay = status.relay.url;
         }
 
         let home = context.home()?;
@@ -386,7 +386,7 @@ pub(crate) async fn save_and_reload(
     home: &Path,
     hosting: Option<&HostedRelayConfig>,
 ) -> Result<(), CliError> {
-    // Call this first, so that an older daemon fails before anything is written.
+    // Call this first, so that a caller who is refused writes nothing.
     link.call::<call::TeamReloadHost>(&Nothing {}).await?;
     HostedRelayConfig::write(home, hosting).with_path("write", home.join("relay/host.json"))?;
     link.call::<call::TeamReloadHost>(&Nothing {}).await.map(drop)

@@ -8,9 +8,8 @@ use messaging_core::ids::RosterPerson;
 use messaging_core::input::{self, DurationError};
 use messaging_core::ticket::{InviteTicket, Pinned, TextForm as _};
 use messaging_core::url::is_loopback_url;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::Invite as Params;
-use messaging_ipc::results::team::TeamView;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::{Invite as Params, TeamView};
 use messaging_ipc::scalars::Count;
 
 use crate::context::{CliContext, DaemonLink};

@@ -8,12 +8,11 @@ use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::limits::TICKET_CHARS;
 use messaging_core::route::RelayRoute;
 use messaging_core::ticket::{InviteTicket, Pinned};
-use messaging_ipc::current::call;
-use messaging_ipc::latest::DaemonStatus;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::{CreatePersonal, Join};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::{CreatePersonal, Join};
 use messaging_ipc::scalars::Secret;
-use messaging_ipc::shapes::{RealmKind, RelayState};
+use messaging_ipc::shapes::{DaemonStatus, RealmKind, RelayState};
 
 use crate::config_file::ConfigFile;
 use crate::context::{CliContext, DaemonLink};

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use messaging_core::ids::Label;
 use messaging_core::roster::Role;
-use messaging_ipc::results::team::TeamView;
+use messaging_ipc::methods::team::TeamView;
 use messaging_ipc::shapes::RelayState;
 use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::hosting::HostedRelayConfig;

@@ -5,11 +5,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Hash, RelayUrl};
 use messaging_core::route::RelayRoute;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::WithKey;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::{RelaySet, SetRelay};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::SetRelay;
-use messaging_ipc::results::team::RelaySet;
 use messaging_ipc::shapes::{DaemonStatus, Member, RelayState};
 use messaging_runtime::hosting::HostedRelayConfig;
 
@@ -39,17 +37,8 @@ pub(crate) async fn set(
     key: Option<Hash>,
     route: Option<RelayRoute>,
 ) -> Result<RelaySet, CliError> {
-    let params = SetRelay { relay };
-    let set = match key {
-        None => link.call_with_progress::<call::TeamSetRelay>(CONNECTING, &params).await,
-        Some(relay_key) => {
-            link.call_with_progress::<call::TeamSetPinnedRelay>(
-                CONNECTING,
-                &WithKey::new(relay_key, route, params.clone()),
-            )
-            .await
-        }
-    };
+    let params = SetRelay { relay, relay_key: key, route };
+    let set = link.call_with_progress::<call::TeamSetRelay>(CONNECTING, &params).await;
     let set_result = match set {
         Ok(set) => set,
         Err(fault) => {
@@ -68,8 +57,7 @@ pub(crate) async fn await_connection(link: &DaemonLink<'_>) {
 /// Waits as [`await_connection`] does, but ignores an earlier attempt's failure.
 pub(crate) async fn await_connection_after(link: &DaemonLink<'_>, old_error_at: Option<Ms>) {
     for _ in 0..200 {
-        let relay =
-            link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.released.relay);
+        let relay = link.call::<call::DaemonStatus>(&Nothing {}).await.map(|status| status.relay);
         if !relay.is_ok_and(|relay| {
             relay.state != RelayState::Connected && relay.last_error_at <= old_error_at
         }) {

@@ -13,12 +13,11 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_harness::hook_state;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::Activities;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::Activities;
+use messaging_ipc::methods::news::AckNews;
+use messaging_ipc::methods::worker::{GetObserved, ListWorkers, WaitForWorkers, WaitedWorkers};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::worker::{GetObserved, ListWorkers, WaitForWorkers};
-use messaging_ipc::results::worker::WaitedWorkers;
 use messaging_ipc::scalars::{Count, List, SessionKey};
 use messaging_ipc::shapes::{Activity, ActivityState, Observed, Worker};
 use messaging_worker::{RepositoryCache, WorkReviewFacts, WorkerRunRecord, WorkerStage};
@@ -343,7 +342,6 @@ impl<'a> WorkerApiClient<'a> {
     }
 
     pub(crate) async fn activities(&self) -> Activities {
-        // An older daemon reports no activities.
         self.link
             .call::<call::ActivityList>(&KeyOnly { key: self.key.clone() })
             .await
@@ -403,7 +401,6 @@ impl<'a> WorkerApiClient<'a> {
         for (worker, stage) in workers.iter().zip(stages) {
             let is_running = worker.result.is_none();
             let get_params = GetObserved { key: self.key.clone(), task: worker.task };
-            // An older daemon reports no observations.
             let observed =
                 self.link.call::<call::WorkerObserved>(&get_params).await.unwrap_or_default();
             observations.push(WorkerObservation {

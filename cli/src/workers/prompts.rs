@@ -5,9 +5,9 @@ use messaging_actions::permission;
 use messaging_actions::wording;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, Approval};
-use messaging_ipc::params::activity::AnswerApproval;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::AnswerApproval;
+use messaging_ipc::shapes::Approval;
 use messaging_runtime::ancestry::ProcessAncestry;
 
 use crate::context::{CliContext, DaemonLink};
@@ -87,8 +87,8 @@ impl PromptsDuringWait {
 
 /// Allows the call once, and returns the line that reports the outcome.
 async fn allow_once(link: &DaemonLink<'_>, approval: &Approval) -> String {
-    let answer = AnswerApproval { id: approval.id, allow: true, reason: None };
-    match link.call::<call::ApprovalAnswer>(&latest::AnswerApproval::from(answer)).await {
+    let answer = AnswerApproval::new(approval.id, true);
+    match link.call::<call::ApprovalAnswer>(&answer).await {
         Ok(_) => wording::describe_answer(approval, true) + "\n",
         Err(fault) => fault.render(ErrorFormat::for_stderr(false)),
     }

@@ -4,7 +4,7 @@
 use messaging_actions::worker_rows::in_tree_order;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText, one_line};
-use messaging_ipc::latest::Activities;
+use messaging_ipc::methods::activity::Activities;
 use messaging_ipc::shapes::{ActivityState, EndReason, Observed, Worker};
 use messaging_worker::{CheckState, WorkerRunRecord, WorkerStage};
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::stage::Stage;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{ConvEntry, Direction, TmuxPane};
 use messaging_tau::Address;

@@ -6,27 +6,27 @@ use std::collections::BTreeMap;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, Ulid};
-use messaging_ipc::answer::{AnswerText, QueuedAnswer, ReplyToRequest};
-use messaging_ipc::current::call::{self, MsgSend};
+use messaging_ipc::call::{self, MsgSend};
 use messaging_ipc::error::ALREADY_ANSWERED;
-use messaging_ipc::exchange::{DismissOutcomes, ExchangeState};
-use messaging_ipc::latest;
-use messaging_ipc::params::activity::AnswerApproval;
-use messaging_ipc::params::consent::{Answer, AnswerRequest};
-use messaging_ipc::params::conv::{MarkRead, PersonSend};
-use messaging_ipc::params::group::Resolve;
-use messaging_ipc::params::inbox::{Ack, AckStage};
-use messaging_ipc::params::session::Register;
-use messaging_ipc::params::task::CancelAny;
-use messaging_ipc::params::worker::StopWorkers;
-use messaging_ipc::params::{Nothing, msg};
+use messaging_ipc::methods::activity::AnswerApproval;
+use messaging_ipc::methods::answer::{AnswerText, QueuedAnswer, ReplyToRequest};
+use messaging_ipc::methods::consent::{Answer, AnswerRequest};
+use messaging_ipc::methods::conv::{MarkRead, PersonSend};
+use messaging_ipc::methods::exchange::{DismissOutcomes, ExchangeState};
+use messaging_ipc::methods::group::Resolve;
+use messaging_ipc::methods::inbox::{Ack, AckStage};
+use messaging_ipc::methods::msg;
+use messaging_ipc::methods::session::Register;
+use messaging_ipc::methods::task::CancelAny;
+use messaging_ipc::methods::worker::StopWorkers;
+use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Broadcast, List, Metadata, Printable, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Direction, Expect, Part, REPLY_EXTENSION, TaskOrMessage};
 use serde_json::json;
 
 use crate::action::{MessageDestination, UserAction};
 use crate::follow_up::{has_question_mark, is_colleagues_answer};
-use crate::overview::{MAILBOX, call_if_supported};
+use crate::overview::MAILBOX;
 use crate::permission;
 use crate::team_repair::describe_silent_host;
 use crate::wording::{self, count_with_noun};
@@ -82,7 +82,7 @@ pub async fn run(
 ) -> Result<String, ActionError> {
     Ok(match act {
         &UserAction::Answer(id, answer) => {
-            let params = AnswerRequest { id, answer, all: false }.into();
+            let params = AnswerRequest::new(id, answer).into();
             check_delivered(&client.call::<call::RequestAnswer>(&params).await?.undelivered, id)?;
             match answer {
                 Answer::Once => "Allowed.",
@@ -97,9 +97,7 @@ pub async fn run(
             .to_owned()
         }
         &UserAction::Instruct(id) => {
-            let mut answer =
-                latest::AnswerRequest::from(AnswerRequest { id, answer: Answer::Once, all: false });
-            answer.act = true;
+            let answer = AnswerRequest { act: true, ..AnswerRequest::new(id, Answer::Once) };
             check_delivered(&client.call::<call::RequestAnswer>(&answer).await?.undelivered, id)?;
             "Allowed. Your agent is told to do it.".to_owned()
         }
@@ -125,12 +123,14 @@ pub async fn run(
             format!("Answered {}.", approval.asker())
         }
         UserAction::ReadRoom(room, up_to) => {
-            let mark_read_params = MarkRead { conversation: room.clone(), up_to: *up_to };
+            let mark_read_params =
+                MarkRead { conversation: room.clone(), up_to: *up_to, copies: false, seqs: None };
             client.call::<call::ConvMarkRead>(&mark_read_params.into()).await?;
             String::new()
         }
         UserAction::ReadLines(room, seqs) => {
-            let mut params = MarkRead { conversation: room.clone(), up_to: 0 }.with_copies();
+            let mut params =
+                MarkRead { conversation: room.clone(), up_to: 0, copies: true, seqs: None };
             for seqs in seqs.chunks(100) {
                 params.seqs = Some(List::first(seqs.to_vec()));
                 client.call::<call::ConvMarkRead>(&params).await?;
@@ -151,7 +151,7 @@ pub async fn run(
             String::new()
         }
         UserAction::Allow(id, done) => {
-            let answer = AnswerApproval { id: *id, allow: true, reason: None };
+            let answer = AnswerApproval::new(*id, true);
             client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
@@ -160,7 +160,8 @@ pub async fn run(
             permission::ALLOWED_ALWAYS.to_owned()
         }
         UserAction::Deny(id, reason, done) => {
-            let answer = AnswerApproval { id: *id, allow: false, reason: Str::cut(reason) };
+            let answer =
+                AnswerApproval { reason: Str::cut(reason), ..AnswerApproval::new(*id, false) };
             client.call::<call::ApprovalAnswer>(&answer.into()).await?;
             done.clone()
         }
@@ -186,8 +187,7 @@ async fn answer_held(
     answer: Answer,
     text: Option<AnswerText>,
 ) -> Result<(), ClientError> {
-    let mut params = latest::AnswerRequest::from(AnswerRequest { id, answer, all: false });
-    params.text = text;
+    let params = AnswerRequest { text, ..AnswerRequest::new(id, answer) };
     client.call::<call::RequestAnswer>(&params).await.map(drop)
 }
 
@@ -304,7 +304,7 @@ async fn open_mailbox_question(
     id: Ulid,
 ) -> Result<Option<SessionAddress>, ClientError> {
     let exchanges = client.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges;
-    let question = exchanges.into_iter().flatten().find(|exchange| {
+    let question = exchanges.into_iter().find(|exchange| {
         exchange.id == id
             && exchange.direction == Direction::In
             && exchange.answerable
@@ -313,7 +313,7 @@ async fn open_mailbox_question(
     let Some(question) = question else { return Ok(None) };
 
     if question.state == ExchangeState::NeedsApproval {
-        let allow = AnswerRequest { id, answer: Answer::Once, all: false };
+        let allow = AnswerRequest::new(id, Answer::Once);
         client.call::<call::RequestAnswer>(&allow.into()).await?;
     }
     Ok(question.peer.address)
@@ -355,11 +355,11 @@ async fn deliver(client: &Client, send: &msg::Send) -> Result<String, ActionErro
     }
 }
 
-/// Takes answers and refusals off the person's list. An older daemon has no method for that.
+/// Takes answers and refusals off the person's list.
 pub async fn dismiss_outcomes(client: &Client, ids: &[Ulid]) -> Result<(), ActionError> {
     for ids in ids.chunks(100) {
         let params = DismissOutcomes::new(check_limit(List::new(ids.to_vec()), INVALID)?);
-        call_if_supported::<call::ExchangeDismiss>(client, &params).await?;
+        client.call::<call::ExchangeDismiss>(&params).await?;
     }
     Ok(())
 }

@@ -2,9 +2,9 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
-use messaging_ipc::latest::{self, ChatExcerpt, ChatPage, ConversationView, CopySource};
+use messaging_ipc::methods::conv::ChatPage;
 use messaging_ipc::scalars::Room;
-use messaging_ipc::shapes::{ChatLine, Direction, LineState};
+use messaging_ipc::shapes::{ChatLine, ConversationView, CopySource, Direction, LineState};
 
 use crate::names::DisplayNames;
 use crate::wording::describe_file_expiry;
@@ -32,7 +32,7 @@ pub fn shown_author(names: &DisplayNames, line: &ChatLine) -> String {
 
 /// Formats a quoted message, or a conversation's last one, as one safe line.
 #[must_use]
-pub fn excerpt_line(names: &DisplayNames, excerpt: &ChatExcerpt) -> String {
+pub fn excerpt_line(names: &DisplayNames, excerpt: &ChatLine) -> String {
     let text = excerpt.text.one_line(120);
     let mark = if excerpt.copied_from.is_some() { " (copy)" } else { "" };
     match excerpt.notice {
@@ -49,14 +49,14 @@ pub const LATE_MARK: &str = "arrived late";
 
 /// Returns the mark above a message that starts or follows a run of copies. `previous` is the source of the message before it.
 #[must_use]
-pub fn copy_run_mark(previous: Option<&CopySource>, line: &latest::ChatLine) -> Option<String> {
+pub fn copy_run_mark(previous: Option<&CopySource>, line: &ChatLine) -> Option<String> {
     let source = line.copied_from.as_ref();
     (source != previous).then(|| source.map_or("end of copies".to_owned(), copy_mark))
 }
 
 /// Returns what follows the name of the file at `index`: its expiry, or nothing if it is kept.
 #[must_use]
-pub fn file_expiry_suffix(line: &latest::ChatLine, index: usize) -> String {
+pub fn file_expiry_suffix(line: &ChatLine, index: usize) -> String {
     if line.upload_failed {
         return String::new();
     }
@@ -73,7 +73,7 @@ pub fn copy_mark(source: &CopySource) -> String {
 
 /// Says who did not get a message or its file, and why. Only a decision of the recipient is called a refusal.
 #[must_use]
-pub fn failure_note(names: &DisplayNames, line: &latest::ChatLine) -> Option<String> {
+pub fn failure_note(names: &DisplayNames, line: &ChatLine) -> Option<String> {
     if line.state != Some(LineState::Refused) {
         return line.upload_failed.then(|| "a file was not uploaded: send it again".to_owned());
     }

@@ -10,17 +10,16 @@ use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{ChatLine, ChatPage, ConvPage, CopySource};
-use messaging_ipc::params::archive::SearchMail;
-use messaging_ipc::params::conv::{PageCursor, Read, Search};
-use messaging_ipc::params::inbox::OneSent;
-use messaging_ipc::params::people::{OneMessage, ReadAgent};
-use messaging_ipc::params::task::GetAny;
-use messaging_ipc::results::archive::HeldMail;
-use messaging_ipc::results::people::AgentRead;
+use messaging_ipc::call;
+use messaging_ipc::methods::archive::{HeldMail, SearchMail};
+use messaging_ipc::methods::conv::{ChatPage, ConvPage, PageCursor, Read, Search};
+use messaging_ipc::methods::inbox::OneSent;
+use messaging_ipc::methods::people::{AgentRead, OneMessage, ReadAgent};
+use messaging_ipc::methods::task::GetAny;
 use messaging_ipc::scalars::{Conversation, Count, Room, Str};
-use messaging_ipc::shapes::{A2aObject, ConvEntry, EntryCursor, TaskRecord, Worker};
+use messaging_ipc::shapes::{
+    A2aObject, ChatLine, ConvEntry, CopySource, EntryCursor, TaskRecord, Worker,
+};
 use messaging_worker::ChangesByFile;
 
 use crate::calls::ActionError;
@@ -254,8 +253,7 @@ pub async fn load_chat_lines(
         lines.retain(|line| line.seq == seq);
 
         // A search result is often a question, so its next messages are shown too.
-        let mut params = Read { after: last.clone(), ..chat_params(room, 3) }.with_copies();
-        params.by_time = true;
+        let params = Read { after: last.clone(), by_time: true, ..chat_params(room, 3) };
         if let ConvPage::Lines(next) = client.call::<call::ConvRead>(&params).await? {
             lines.extend(next.lines);
         }
@@ -280,12 +278,21 @@ pub async fn load_chat_lines(
 fn chat_params(room: &Room, limit: u64) -> Read {
     let conversation = Conversation::Room(room.clone());
     let limit = Some(Count::clamped(limit));
-    Read { key: None, conversation, thread: None, before: None, after: None, limit }
+    Read {
+        key: None,
+        conversation,
+        thread: None,
+        before: None,
+        after: None,
+        limit,
+        copies: true,
+        from_unread: false,
+        by_time: false,
+    }
 }
 
 async fn read_chat_page(client: &Client, params: Read) -> Result<ChatPage, ClientError> {
-    let mut params = params.with_copies();
-    params.by_time = params.after.is_none();
+    let params = Read { by_time: params.after.is_none(), ..params };
     match client.call::<call::ConvRead>(&params).await? {
         ConvPage::Lines(page) => Ok(page),
         _ => Err(ClientError::Unreadable),
@@ -384,14 +391,14 @@ pub async fn search(
 ) -> Result<Vec<MessageSearchHit>, ClientError> {
     let limit = Count::clamped(PAGE);
     let chat_search_params =
-        Search { query: query.clone(), conversation: None, limit }.with_copies();
+        Search { query: query.clone(), conversation: None, limit, copies: true };
     let lines =
         client.call::<call::Search>(&chat_search_params).await?.hits.into_iter().map(|line| {
             MessageSearchHit {
                 before: PageCursor::Line(line.seq),
                 at: line.at,
-                thread: ConversationRef::Room(line.released.conversation),
-                text: line.released.text,
+                thread: ConversationRef::Room(line.conversation),
+                text: line.text,
                 copied_from: line.copied_from,
             }
         });

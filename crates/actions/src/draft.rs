@@ -6,12 +6,11 @@ use messaging_core::ids::Ulid;
 use messaging_draft::{DraftAgent, DraftEnvironment, DraftError, DraftPlan, DraftQuestion};
 use messaging_harness::provider::own_variables;
 use messaging_harness::unsent_answer::UnsentAnswer;
-use messaging_ipc::current::call;
-use messaging_ipc::held::{DraftBasis, SubmitDraft, SubmittedDraft};
-use messaging_ipc::latest::ListAgents;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::GetRequest;
+use messaging_ipc::methods::held::{DraftBasis, SubmitDraft, SubmittedDraft};
+use messaging_ipc::methods::people::{AgentState, ListAgents};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::GetRequest;
-use messaging_ipc::results::people::AgentState;
 
 use crate::calls::ActionError;
 use crate::names::DisplayNames;
@@ -48,7 +47,7 @@ impl DraftRequest {
         let home =
             place.home_folder().ok_or(ActionError::new("a draft needs the daemon's home"))?;
         let exchanges = client.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges;
-        let exchange = exchanges.into_iter().flatten().find(|exchange| exchange.id == id);
+        let exchange = exchanges.into_iter().find(|exchange| exchange.id == id);
         let exchange = exchange.ok_or(ActionError::new("no question with that id waits"))?;
         let content = client.call::<call::RequestGet>(&GetRequest { id }).await?;
         let status = client.call::<call::DaemonStatus>(&Nothing {}).await?;
@@ -67,7 +66,7 @@ impl DraftRequest {
         let question = DraftQuestion {
             asker: names.typeable_name(&exchange.peer.person),
             owner: owner.map(|owner| names.typeable_name(owner)).unwrap_or_default(),
-            text: content.released.text,
+            text: content.text,
             earlier: content.earlier,
             agent,
             conversation: content.conversation,

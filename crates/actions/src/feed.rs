@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Events, Place, Socket};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use tokio::time::{Instant, sleep_until};
 

@@ -3,8 +3,8 @@
 
 use messaging_client::Client;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::GetItem;
 use messaging_ipc::scalars::SessionKey;
 
 /// Whether a text has a question mark, in any script.

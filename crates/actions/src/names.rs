@@ -13,9 +13,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, Label, PersonId, RosterPerson, SessionAddress};
 use messaging_core::jcs;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OnePerson;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::people::OnePerson;
 use messaging_ipc::scalars::{Conversation, Email, Room};
 use messaging_ipc::shapes::{NoticeFrom, PeerRef, Person, Relation};
 use serde::Serialize;
@@ -113,10 +113,9 @@ impl DisplayNames {
         let (status, contacts, team) = tokio::join!(
             client.call::<call::DaemonStatus>(&Nothing {}),
             client.call::<call::ContactsList>(&Nothing {}),
-            client.call::<call::TeamShow>(&Nothing {}),
+            client.call::<call::TeamList>(&Nothing {}),
         );
-        let (Some(me), Ok(contacts)) =
-            (status.ok().and_then(|status| status.released.identity), contacts)
+        let (Some(me), Ok(contacts)) = (status.ok().and_then(|status| status.identity), contacts)
         else {
             return;
         };

@@ -5,10 +5,11 @@ mod kind;
 
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::latest::{AgentView, Approval, Notice};
-use messaging_ipc::results::activity::UnconfirmedDevice;
-use messaging_ipc::results::people::AgentState;
-use messaging_ipc::shapes::{Activity, ActivityState, LastWords, StuckMail, WorkState};
+use messaging_ipc::methods::activity::UnconfirmedDevice;
+use messaging_ipc::methods::people::{AgentState, AgentView};
+use messaging_ipc::shapes::{
+    Activity, ActivityState, Approval, LastWords, Notice, StuckMail, WorkState,
+};
 use messaging_runtime::program::quoted;
 use messaging_tau_hub::TauContact;
 use messaging_worker::{WorkerAwaitingReview, WorkerNextStep, WorkerStage};

@@ -10,25 +10,19 @@ use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::exchange::ExchangeState;
-use messaging_ipc::latest::{
-    AgentView, Approval, Approvals, ChatExcerpt, DaemonStatus, ListAgents, ListRequests, Notice,
-    RequestText, RequestView,
-};
+use messaging_ipc::call::{self, Call};
+use messaging_ipc::methods::activity::{Approvals, Attention};
+use messaging_ipc::methods::consent::{GetRequest, ListRequests, RequestText};
+use messaging_ipc::methods::conv::ListConversations;
+use messaging_ipc::methods::exchange::ExchangeState;
+use messaging_ipc::methods::notice::{Counts, ListNotices};
+use messaging_ipc::methods::people::{AgentRead, AgentView, ListAgents, ReadAgent};
+use messaging_ipc::methods::task::ListAll;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::GetRequest;
-use messaging_ipc::params::conv::ListConversations;
-use messaging_ipc::params::notice::ListNotices;
-use messaging_ipc::params::people::ReadAgent;
-use messaging_ipc::params::task::ListAll;
-use messaging_ipc::results::activity::Attention;
-use messaging_ipc::results::notice::Counts;
-use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::{Conversation, Count, List, Room};
 use messaging_ipc::shapes::{
-    Binding, DaemonHealth, DirectoryEntry, Edit, InboxItem, NoticeCategory, RealmKind,
-    TaskListItem, WorkState, Worker,
+    Approval, Binding, ChatLine, DaemonHealth, DaemonStatus, DirectoryEntry, Edit, InboxItem,
+    Notice, NoticeCategory, RealmKind, RequestView, TaskListItem, WorkState, Worker,
 };
 use messaging_tau::contact::TauContactState;
 use messaging_tau_hub::{TauContact, TauEnvironment, TauNode};
@@ -81,7 +75,7 @@ pub struct ConversationListEntry {
     pub unread: u64,
     pub last_at: Option<Ms>,
     /// A chat's newest message.
-    pub last: Option<ChatExcerpt>,
+    pub last: Option<ChatLine>,
 }
 
 impl ConversationListEntry {
@@ -145,11 +139,11 @@ impl DeviceOverview {
     /// Reads the overview with its conversations, and adds the people in it to `names`.
     pub async fn read(client: &Client, names: &mut DisplayNames) -> Result<Self, ClientError> {
         let status = fetch_status(client);
-        let list_params = ListConversations { limit: Count::clamped(u64::MAX) }.with_copies();
+        let list_params = ListConversations { limit: Count::clamped(u64::MAX), copies: true };
         let (mut overview, contacts, chats) = tokio::try_join!(
             Self::read_core(client, status, ListAgents::ALL, &[&[], &ASKING]),
-            call_if_supported::<call::ContactsList>(client, &Nothing {}),
-            call_if_supported::<call::ConvList>(client, &list_params),
+            call_unless_refused::<call::ContactsList>(client, &Nothing {}),
+            call_unless_refused::<call::ConvList>(client, &list_params),
         )?;
 
         let own_person = overview.status.identity.as_ref().map(|identity| &identity.person);
@@ -159,7 +153,7 @@ impl DeviceOverview {
             unread: view.unread,
             last_at: view.last_at,
             last: view.last,
-            thread: ConversationRef::Room(view.released.conversation),
+            thread: ConversationRef::Room(view.conversation),
         }));
         if let Some(contacts) = contacts {
             for reach in contacts.reach {
@@ -176,7 +170,7 @@ impl DeviceOverview {
         let held = overview.requests.iter();
         let held = held
             .filter(|request| matches!(request, RequestView::Message(_) | RequestView::Task(_)));
-        let exchanges = overview.attention.exchanges.iter().flatten();
+        let exchanges = overview.attention.exchanges.iter();
         let questions =
             exchanges.filter(|open| open.answerable && open.state == ExchangeState::WithPerson);
         for id in held.map(RequestView::id).chain(questions.map(|question| question.id)) {
@@ -221,11 +215,11 @@ impl DeviceOverview {
         let ((status, health), notices, requests, agents, tasks, approvals, attention) = tokio::try_join!(
             status,
             fetch_counts_and_alerts(client),
-            call_if_supported::<call::RequestList>(client, &ListRequests::WAITING),
-            call_if_supported::<call::AgentsList>(client, &which),
+            call_unless_refused::<call::RequestList>(client, &ListRequests::WAITING),
+            call_unless_refused::<call::AgentsList>(client, &which),
             fetch_tasks(client, states),
-            call_if_supported::<call::ApprovalList>(client, &Nothing {}),
-            call_if_supported::<call::AgentsAttention>(client, &Nothing {}),
+            call_unless_refused::<call::ApprovalList>(client, &Nothing {}),
+            call_unless_refused::<call::AgentsAttention>(client, &Nothing {}),
         )?;
         let (counts, alerts) = notices;
         let sessions = agents.map(|all| all.agents).unwrap_or_default();
@@ -394,16 +388,12 @@ pub(crate) fn work_state(agent: &AgentView) -> Option<WorkState> {
 }
 
 /// Calls a method. A refusal gives `None`, because a device that is removed or damaged must still show its alarm.
-pub(crate) async fn call_if_supported<C: Call>(
+async fn call_unless_refused<C: Call>(
     client: &Client,
     params: &C::Params,
 ) -> Result<Option<C::Result>, ClientError> {
     match client.call::<C>(params).await {
-        Err(error @ (ClientError::Refused(_) | ClientError::Mismatch(_)))
-            if error.code() != Code::DaemonUnavailable =>
-        {
-            Ok(None)
-        }
+        Err(error @ ClientError::Refused(_)) if error.code() != Code::DaemonUnavailable => Ok(None),
         result => result.map(Some),
     }
 }
@@ -417,7 +407,7 @@ async fn fetch_status(client: &Client) -> Result<(DaemonStatus, DaemonHealth), C
 
 async fn fetch_counts_and_alerts(client: &Client) -> Result<(Counts, Vec<Notice>), ClientError> {
     let list_params = |limit| ListNotices { lines: false, limit: Count::clamped(limit) };
-    let counts = call_if_supported::<call::NoticeList>(client, &list_params(1))
+    let counts = call_unless_refused::<call::NoticeList>(client, &list_params(1))
         .await?
         .map(|page| page.counts);
     let counts = counts.unwrap_or_default();
@@ -438,7 +428,8 @@ async fn fetch_tasks(
         let state = List::new(states.to_vec()).ok();
         let limit = Count::clamped(u64::MAX);
         let list_params = ListAll { role: None, state, peer: None, limit, cursor: None };
-        let Some(page) = call_if_supported::<call::AgentsTasks>(client, &list_params).await? else {
+        let Some(page) = call_unless_refused::<call::AgentsTasks>(client, &list_params).await?
+        else {
             break;
         };
         for task in page.tasks {
@@ -470,7 +461,7 @@ async fn fetch_mail_conversations(
         let session = &view.agent;
         let limit = Count::clamped(u64::MAX);
         let read = ReadAgent { agent: session.clone(), conversation: None, before: None, limit };
-        let read_result = call_if_supported::<call::AgentsRead>(client, &read).await?;
+        let read_result = call_unless_refused::<call::AgentsRead>(client, &read).await?;
         let Some(AgentRead::Conversations { conversations }) = read_result else { continue };
         for one in conversations {
             let Conversation::Agent { person, agent } = one.conversation else { continue };

@@ -2,9 +2,9 @@
 //! Spec: §11 "Activity and approvals"
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::latest::{self, Approval, Question};
-use messaging_ipc::params::activity::AnswerApproval;
+use messaging_ipc::methods::activity::AnswerApproval;
 use messaging_ipc::scalars::{List, Str};
+use messaging_ipc::shapes::{Approval, Question};
 use serde_json::Value;
 
 use crate::lossless_text::{LosslessEscapedText, UnescapedCharset};
@@ -81,10 +81,8 @@ pub fn always_question(approval: &Approval) -> String {
 
 /// Builds the answer `always`.
 #[must_use]
-pub fn build_always_answer(id: Ulid) -> latest::AnswerApproval {
-    let mut answer = latest::AnswerApproval::from(AnswerApproval { id, allow: true, reason: None });
-    answer.always = true;
-    answer
+pub fn build_always_answer(id: Ulid) -> AnswerApproval {
+    AnswerApproval { always: true, ..AnswerApproval::new(id, true) }
 }
 
 /// Splits a prompt's input into fields. The model wrote both their names and their values.
@@ -156,7 +154,7 @@ pub fn split_answers(approval: &Approval, text: &str) -> Vec<String> {
 pub fn build_question_answers(
     approval: &Approval,
     typed: &[String],
-) -> Result<latest::AnswerApproval, String> {
+) -> Result<AnswerApproval, String> {
     let questions = approval.questions();
     if questions.len() != typed.len() {
         let question_count_text = count_with_noun(questions.len() as u64, "question");
@@ -171,10 +169,10 @@ pub fn build_question_answers(
             .map_err(|_| "an answer must have 1 to 2,000 characters".to_owned())
     });
     let answers = chosen_answers.collect::<Result<_, String>>()?;
-    let mut answer =
-        latest::AnswerApproval::from(AnswerApproval { id: approval.id, allow: true, reason: None });
-    answer.answers =
-        List::new(answers).map_err(|_| "this prompt has too many questions".to_owned())?;
+    let answer = AnswerApproval {
+        answers: List::new(answers).map_err(|_| "this prompt has too many questions".to_owned())?,
+        ..AnswerApproval::new(approval.id, true)
+    };
     Ok(answer)
 }
 

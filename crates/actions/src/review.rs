@@ -9,9 +9,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_harness::shell::HookShell;
-use messaging_ipc::current::call::{self, MsgSend};
-use messaging_ipc::params::worker::{Retire, WaitForWorkers};
-use messaging_ipc::params::{Nothing, msg};
+use messaging_ipc::call::{self, MsgSend};
+use messaging_ipc::methods::msg;
+use messaging_ipc::methods::worker::{Retire, WaitForWorkers};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Count, List, SessionKey, Target};
 use messaging_ipc::shapes::Part;
 use messaging_worker::{
@@ -244,7 +245,7 @@ impl WorkerReviewer<'_> {
         text: String,
     ) -> Result<WorkerReviewOutcome, ActionError> {
         let status = self.client.call::<call::DaemonStatus>(&Nothing {}).await?;
-        let own_identity = status.released.identity.ok_or(ActionError::new(INVALID))?;
+        let own_identity = status.identity.ok_or(ActionError::new(INVALID))?;
         let worker_address = Address {
             person: own_identity.person,
             session: name.clone(),

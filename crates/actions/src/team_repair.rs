@@ -1,8 +1,7 @@
 //! Chooses the step that makes a team's device work again. `doctor` names it, and the simulator takes it.
 //! Spec: §4 "Sequencing and forks", §8.9
 
-use messaging_ipc::latest::{Cause, DaemonStatus};
-use messaging_ipc::shapes::RelayState;
+use messaging_ipc::shapes::{Cause, DaemonStatus, RelayState};
 
 /// What a person must do about a device that does not work in its team.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,8 @@
 //! Turns consecutive overviews into events, for `messaging watch`. No event contains the text of a
 //! message.
 
-use messaging_ipc::latest::RequestView;
-use messaging_ipc::results::people::AgentView;
-use messaging_ipc::shapes::{Activity, ActivityState, Approval, TaskRole};
+use messaging_ipc::methods::people::AgentView;
+use messaging_ipc::shapes::{Activity, ActivityState, Approval, RequestView, TaskRole};
 use serde_json::{Value, json};
 
 use crate::content::ConversationRef;
@@ -113,7 +112,7 @@ fn item_states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
         );
     }
     for approval in &overview.approvals.approvals {
-        let Approval { id, agent, device, tool, .. } = &approval.released;
+        let Approval { id, agent, device, tool, .. } = approval;
         let json =
             json!({"type": "approval", "id": id, "agent": agent, "device": device, "tool": tool});
         add_state(
@@ -128,8 +127,8 @@ fn item_states(overview: &DeviceOverview) -> Vec<(OverviewChange, bool)> {
     }
 
     for agent in overview.agents() {
-        let AgentView { agent: id, unread, .. } = &agent.released;
-        // `status` and the line keep their released word.
+        let AgentView { agent: id, unread, .. } = agent;
+        // `status` and the line keep their documented word.
         let json_state_name = |state: AgentDisplayState| {
             if state == AgentDisplayState::Closed { "closed" } else { state.as_str() }
         };

@@ -8,12 +8,10 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::error::TWIN;
-use messaging_ipc::latest::{Approval, HeldAsk, JudgeFailure};
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::results::request::AnswerPreview;
+use messaging_ipc::methods::consent::{Answer, AnswerPreview};
 use messaging_ipc::shapes::{
-    A2aObject, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
-    HealthAlarm, SessionState, TaskDelivery,
+    A2aObject, Approval, Content, DaemonAlarm, DaemonHealth, DaemonStatus, DirectoryEntry, Expect,
+    HealthAlarm, HeldAsk, JudgeFailure, SessionState, TaskDelivery,
 };
 use messaging_worker::offer::OfferConfig;
 use serde_json::Value;
@@ -93,7 +91,7 @@ pub fn describe_answer(approval: &Approval, allow: bool) -> String {
 
 /// Lists why a request waits, each reason with a label that says whose words it is.
 pub fn request_reasons(request: &HeldAsk) -> Vec<(&'static str, PeerText)> {
-    let reasons = request.reasons();
+    let reasons = request.hold;
     let labelled = [
         ("Why", reasons.cause.map(|cause| cause.meaning().to_owned())),
         ("Judge", reasons.describe_verdict()),

@@ -5,7 +5,7 @@ use std::io::Write as _;
 
 use messaging_core::jcs;
 use messaging_ipc::event::Event;
-use messaging_ipc::latest::ChatLine;
+use messaging_ipc::shapes::ChatLine;
 use messaging_ui::editor::LineEditor;
 use serde_json::{Value, json};
 

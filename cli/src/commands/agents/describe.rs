@@ -3,8 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::DescribeAgent;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::DescribeAgent;
 
 use super::note::parse_single_line;
 use crate::complete;

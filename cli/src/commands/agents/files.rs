@@ -9,8 +9,8 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_harness::collision::EditCollisionInspector;
-use messaging_ipc::current::call;
-use messaging_ipc::params::activity::ListEdits;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::ListEdits;
 use serde::Serialize;
 
 use crate::complete;

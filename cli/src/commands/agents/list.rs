@@ -5,9 +5,8 @@ use messaging_actions::needs::AgentDisplayState;
 use messaging_core::ids::GroupName;
 use messaging_core::peer_text::PeerText;
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{AgentView, ListAgents};
-use messaging_ipc::results::people::AgentState;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{AgentState, AgentView, ListAgents};
 use messaging_ipc::shapes::Activity;
 
 use crate::context::CliContext;

@@ -3,8 +3,8 @@
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call;
-use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::call;
+use messaging_ipc::methods::peek::SetNote;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::WorkState;
 

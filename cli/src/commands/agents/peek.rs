@@ -9,10 +9,10 @@ use messaging_actions::overview::DeviceOverview;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{FenceKind, PeerText};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::peek as params;
+use messaging_ipc::methods::peek::Peeked;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::peek as params;
-use messaging_ipc::results::peek::Peeked;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Activity, TurnRole};
 

@@ -13,10 +13,8 @@ use messaging_actions::calls::dismiss_outcomes;
 use messaging_actions::content::show_approved_as_delivered;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListAgents;
-use messaging_ipc::params::people::ReadAgent;
-use messaging_ipc::results::people::AgentRead;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{AgentRead, ListAgents, ReadAgent};
 use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::{ConvEntry, EntryCursor};
 

@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::results::conv::Conversations;
+use messaging_ipc::methods::conv::Conversations;
 
 use crate::context::CliContext;
 use crate::conversations;
@@ -40,7 +40,6 @@ impl ChannelListArgs {
                 }),
             ]);
         }
-        let conversations = conversations.into_iter().map(|view| view.released).collect();
         Ok(CliOutput::of(&Conversations { conversations }, table.render(&context.screen)))
     }
 }

@@ -5,9 +5,8 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::channel::Members;
-use messaging_ipc::results::conv::ChannelChanged;
+use messaging_ipc::call;
+use messaging_ipc::methods::channel::{ChannelChanged, Members};
 use messaging_ipc::scalars::List;
 
 use crate::address::suggest::call_about_persons;

@@ -3,8 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::channel::RenameChannel;
+use messaging_ipc::call;
+use messaging_ipc::methods::channel::RenameChannel;
 
 use crate::address::parse_channel_name;
 use crate::complete;

@@ -4,8 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::ChannelName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::channel::Repair;
+use messaging_ipc::call;
+use messaging_ipc::methods::channel::Repair;
 use messaging_ipc::scalars::List;
 
 use super::members::too_many_members_error;

@@ -3,8 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OnePerson;
 
 use crate::address::CliRecipient;
 use crate::address::suggest::call_about_persons;

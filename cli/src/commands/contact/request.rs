@@ -7,9 +7,9 @@ use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file::SessionFileRecord;
-use messaging_ipc::current::call::{self, MsgSend};
-use messaging_ipc::params::msg::{self, ContactWish};
-use messaging_ipc::params::people::{ContactPreview, ContactRequest};
+use messaging_ipc::call::{self, MsgSend};
+use messaging_ipc::methods::msg::{self, ContactWish};
+use messaging_ipc::methods::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};
 use messaging_ipc::shapes::Part;
 

@@ -4,9 +4,9 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::keys::fingerprint;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::SetApprover;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::activity::SetApprover;
 use messaging_ipc::shapes::DeviceView;
 
 use super::remove::{DeviceIdOrLabel, find};

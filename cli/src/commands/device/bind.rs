@@ -2,8 +2,8 @@
 //! Spec: §11, §8.2, §15.9 "Binding"
 
 use clap::ValueEnum;
-use messaging_ipc::current::call;
-use messaging_ipc::params::device::{Bind as Params, Token};
+use messaging_ipc::call;
+use messaging_ipc::methods::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
 use crate::account::sign_in::POLL_TIMEOUT;

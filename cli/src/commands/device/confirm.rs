@@ -2,7 +2,7 @@
 //! Spec: §4 "Confirmed devices"
 
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 

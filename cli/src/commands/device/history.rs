@@ -2,10 +2,9 @@
 //! Spec: §6.8 "Linked devices"
 
 use messaging_core::keys::fingerprint;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::history::{HistoryLink, HistoryLinkState, SetLink};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::history::SetLink;
-use messaging_ipc::results::history::{HistoryLink, HistoryLinkState};
 
 use super::approver::OtherDeviceArgs;
 use crate::context::{CliContext, DaemonLink};

@@ -1,7 +1,7 @@
 //! `messaging device list`.
 //! Spec: §11
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;

@@ -4,9 +4,9 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{Label, MachineId};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::{Login, LoginRemove, OwnKind, Remove as Params, RemoveReason};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::device::{Login, LoginRemove, OwnKind, Remove as Params, RemoveReason};
 use messaging_ipc::shapes::{DeviceView, RealmKind};
 
 use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};

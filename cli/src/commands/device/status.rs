@@ -2,7 +2,7 @@
 //! Spec: §11
 
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 

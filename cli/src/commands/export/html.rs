@@ -5,9 +5,8 @@ use messaging_actions::chat_text::copy_mark;
 use messaging_actions::names::DisplayNames;
 use messaging_core::file::StoredFile;
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::latest::{ChatLine, Held};
-use messaging_ipc::results::archive::HeldMail;
-use messaging_ipc::shapes::{A2aObject, Content, Direction};
+use messaging_ipc::methods::archive::{Held, HeldMail};
+use messaging_ipc::shapes::{A2aObject, ChatLine, Content, Direction};
 use serde_json::Value;
 
 use super::exported_time;

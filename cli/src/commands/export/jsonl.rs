@@ -2,7 +2,7 @@
 //! bytes.
 
 use messaging_core::jcs;
-use messaging_ipc::latest::Held;
+use messaging_ipc::methods::archive::Held;
 
 /// Serializes a message as one line.
 pub(super) fn serialize_entry(entry: &Held) -> String {

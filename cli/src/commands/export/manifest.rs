@@ -1,7 +1,7 @@
 //! The export's manifest: a summary of its content, and the hashes of its files.
 
 use messaging_core::time::Ms;
-use messaging_ipc::latest::Held;
+use messaging_ipc::methods::archive::Held;
 use serde_json::{Value, json};
 
 use super::folder::{ExportFileWriter, ExportManifestEntry};

@@ -4,8 +4,8 @@
 use clap::ValueEnum;
 use messaging_core::ids::SessionName;
 use messaging_core::input;
-use messaging_ipc::agent_list::{AgentList, ExchangeDirection, LISTED_AGENTS};
-use messaging_ipc::params::consent::Subject;
+use messaging_ipc::methods::agent_list::{AgentList, ExchangeDirection, LISTED_AGENTS};
+use messaging_ipc::methods::consent::Subject;
 use messaging_ipc::scalars::List;
 
 use crate::context::DaemonLink;

@@ -3,10 +3,10 @@
 //! Spec: §11, §8.2, §6.9
 
 use messaging_actions::wording::REPLY_WAITS;
-use messaging_ipc::agent_list::AgentList;
-use messaging_ipc::current::call;
-use messaging_ipc::held::SetSendGrant;
-use messaging_ipc::params::consent::SetGrant;
+use messaging_ipc::call;
+use messaging_ipc::methods::agent_list::AgentList;
+use messaging_ipc::methods::consent::SetGrant;
+use messaging_ipc::methods::held::SetSendGrant;
 use messaging_ipc::shapes::{Ask, ChatLevel};
 use serde_json::json;
 
@@ -143,7 +143,7 @@ mod tests {
     use super::*;
     use crate::grants::copy_current_levels;
     use messaging_core::time::Ms;
-    use messaging_ipc::params::consent::Subject;
+    use messaging_ipc::methods::consent::Subject;
     use messaging_ipc::shapes::{GrantSubject, GrantView};
 
     fn grant(trusted_until: u64) -> GrantView {

@@ -4,8 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::ListGrants;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListGrants;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 
 use super::agents;

@@ -2,8 +2,8 @@
 //! Spec: §11, §6.9
 
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::ListGrants;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListGrants;
 use messaging_ipc::shapes::Ask;
 
 use super::list::{GrantLevels, format_subject};

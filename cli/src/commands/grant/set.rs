@@ -4,7 +4,7 @@
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::time::Ms;
-use messaging_ipc::params::consent::SetGrant;
+use messaging_ipc::methods::consent::SetGrant;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 
 use super::agents::AgentListArgs;

@@ -5,7 +5,7 @@ use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::input;
 use messaging_core::limits::TRUST_MAX_MS;
-use messaging_ipc::params::consent::{SetGrant, Subject};
+use messaging_ipc::methods::consent::{SetGrant, Subject};
 use messaging_ipc::shapes::{Ask, ChatLevel};
 
 use super::agents::AgentListArgs;

@@ -2,8 +2,8 @@
 //! Spec: §11, §4 "Encryption-key rotation"
 
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::RotateEnc;
+use messaging_ipc::call;
+use messaging_ipc::methods::identity::RotateEnc;
 use messaging_ipc::params::Nothing;
 
 use crate::context::{CliContext, DaemonLink};
@@ -55,10 +55,11 @@ impl IdentityRotateEncArgs {
             .and_then(|status| status.encryption);
         let is_paused = encryption.is_some_and(|encryption| encryption.rotation_paused);
         let may_ask = !context.globals.yes && prompt::can_ask();
-        let mut params = RotateEnc::default();
-        params.restored = self.restored;
-        params.allow_classical =
-            is_paused && (self.allow_classical || (may_ask && prompt::confirm(CLASSICAL).await?));
+        let mut params = RotateEnc {
+            restored: self.restored,
+            allow_classical: is_paused
+                && (self.allow_classical || (may_ask && prompt::confirm(CLASSICAL).await?)),
+        };
 
         let rotate_result =
             link.call::<call::IdentityRotateEnc>(&params).await.map_err(|fault| {

@@ -4,7 +4,7 @@
 use messaging_actions::names::DisplayNames;
 use messaging_core::code::Code;
 use messaging_core::jcs;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 

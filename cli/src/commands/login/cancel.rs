@@ -1,7 +1,7 @@
 //! `messaging login cancel`.
 //! Spec: §11, §8.2
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;

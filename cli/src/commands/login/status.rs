@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, LoginPurpose, LoginState};
 

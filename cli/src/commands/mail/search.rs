@@ -3,9 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
-use messaging_ipc::params::archive::SearchMail;
-use messaging_ipc::results::archive::{HeldMail, MailHits};
+use messaging_ipc::call;
+use messaging_ipc::methods::archive::{HeldMail, MailHits, SearchMail};
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 

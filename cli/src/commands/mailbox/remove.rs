@@ -4,7 +4,7 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::KeyOnly;
 
 use crate::complete;

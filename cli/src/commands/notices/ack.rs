@@ -2,9 +2,8 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::current::call;
-use messaging_ipc::params::notice::{AckNotices, ListNotices};
-use messaging_ipc::results::notice::NoticesAcked;
+use messaging_ipc::call;
+use messaging_ipc::methods::notice::{AckNotices, ListNotices, NoticesAcked};
 use messaging_ipc::scalars::{Count, List, Str};
 
 use crate::complete;

@@ -2,8 +2,8 @@
 //! Spec: §11
 
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
-use messaging_ipc::params::notice::ListNotices;
+use messaging_ipc::call;
+use messaging_ipc::methods::notice::ListNotices;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 

@@ -3,9 +3,9 @@
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::jcs;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::event::Event;
-use messaging_ipc::params::notice::Subscribe;
+use messaging_ipc::methods::notice::Subscribe;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 

@@ -10,8 +10,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_core::keys::fingerprint;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
-use messaging_ipc::params::offer::SetOffer;
+use messaging_ipc::call;
+use messaging_ipc::methods::offer::SetOffer;
 use messaging_ipc::scalars::{Count, List};
 use messaging_ipc::shapes::{Relation, WorkerScope};
 use messaging_runtime::ancestry::ProcessAncestry;
@@ -158,7 +158,7 @@ impl OfferAddArgs {
         logout::offer_lingering(context).await;
 
         let status = link.call::<call::DaemonStatus>(&messaging_ipc::params::Nothing {}).await?;
-        let label = status.released.identity.map(|me| me.label.to_string()).unwrap_or_default();
+        let label = status.identity.map(|me| me.label.to_string()).unwrap_or_default();
         let next_step_hint = format!(
             "Next: on a listed device, run `messaging task send me/{name}@{label} PROMPT`. A \
              teammate writes your name for `me`."

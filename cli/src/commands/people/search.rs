@@ -3,7 +3,7 @@
 
 use messaging_actions::names::DisplayNames;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::params::people::PeopleQuery;
+use messaging_ipc::methods::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Email, Str};
 use messaging_ipc::shapes::{Person, Relation};
 

@@ -3,9 +3,8 @@
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::OnePerson;
-use messaging_ipc::results::people::PersonDetail;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{OnePerson, PersonDetail};
 use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation_label};

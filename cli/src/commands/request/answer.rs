@@ -8,9 +8,9 @@ use messaging_actions::wording::undelivered_reason;
 use messaging_actions::wording::{self, count_with_noun};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, Ulid};
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{self, ListRequests, RequestView};
-use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, ListRequests};
+use messaging_ipc::shapes::RequestView;
 
 use super::confirm::{AnswerConfirmation, confirm_answer};
 use crate::answering::held::HeldMessage;
@@ -239,7 +239,7 @@ impl RequestSelectionArgs {
         } else {
             self.id.id(&link).await?
         };
-        let params = AnswerRequest { id, answer, all: self.all };
+        let params = AnswerRequest { all: self.all, ..AnswerRequest::new(id, answer) };
         match confirm_answer(context, &link, &params, &extra).await? {
             AnswerConfirmation::Declined => return Ok(CliOutput::declined()),
             AnswerConfirmation::AsGiven => {}
@@ -249,9 +249,11 @@ impl RequestSelectionArgs {
         }
 
         let request = PendingRequestRef::from(id).find_request(&link).await.ok();
-        let mut params = latest::AnswerRequest::from(params);
-        params.act = extra.approval == ApprovalKind::Act;
-        params.redacted = extra.approval == ApprovalKind::Redacted;
+        let params = AnswerRequest {
+            act: extra.approval == ApprovalKind::Act,
+            redacted: extra.approval == ApprovalKind::Redacted,
+            ..params
+        };
         let remedy = if params.act { TYPE_IT } else { "run it in your own terminal." };
         let answer_result = link
             .call::<call::RequestAnswer>(&params)
@@ -356,14 +358,13 @@ pub(super) async fn answer_each(
     ids: &[Ulid],
     answer: Answer,
 ) -> Result<CliOutput, CliError> {
-    let mut total =
-        latest::Answered::from(messaging_ipc::results::request::Answered { answered: Vec::new() });
+    let mut total = messaging_ipc::methods::consent::Answered {
+        answered: Vec::new(),
+        undelivered: Default::default(),
+    };
     let mut failures = String::new();
     for &id in ids {
-        match link
-            .call::<call::RequestAnswer>(&AnswerRequest { id, answer, all: false }.into())
-            .await
-        {
+        match link.call::<call::RequestAnswer>(&AnswerRequest::new(id, answer).into()).await {
             Ok(result) => {
                 total.answered.extend(&result.answered);
                 total.undelivered.extend(result.undelivered);
@@ -386,7 +387,7 @@ pub(super) async fn answer_each(
     Ok(CliOutput { exit, ..CliOutput::of(&total, text) })
 }
 
-fn describe_undelivered(result: &latest::Answered) -> String {
+fn describe_undelivered(result: &Answered) -> String {
     result
         .undelivered
         .iter()
@@ -406,9 +407,7 @@ async fn waiting_requests_from(link: &DaemonLink<'_>, sender: &PersonId) -> Vec<
     requests
         .filter(|request| request_sender(request) == Some(sender))
         .filter(|request| match request {
-            RequestView::Message(held) | RequestView::Task(held) => {
-                held.reasons().outgoing_to.is_none()
-            }
+            RequestView::Message(held) | RequestView::Task(held) => held.hold.outgoing_to.is_none(),
             _ => false,
         })
         .map(RequestView::id)

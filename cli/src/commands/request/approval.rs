@@ -3,11 +3,11 @@
 
 use messaging_actions::{permission, wording};
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::Approval;
-use messaging_ipc::params::activity::AnswerApproval;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::AnswerApproval;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::scalars::Str;
+use messaging_ipc::shapes::Approval;
 use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
@@ -83,7 +83,7 @@ pub(super) async fn answer(
     } else if answer == Answer::Always {
         permission::build_always_answer(id)
     } else {
-        AnswerApproval { id, allow, reason }.into()
+        AnswerApproval { reason, ..AnswerApproval::new(id, allow) }.into()
     };
 
     let chosen_answers = render::safe_line(

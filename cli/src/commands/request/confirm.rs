@@ -6,9 +6,9 @@ use messaging_actions::detail::{ItemDetail, RequestRecipient, held_message};
 use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{ListRequests, RequestView};
-use messaging_ipc::params::consent::{Answer, AnswerRequest};
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, ListRequests};
+use messaging_ipc::shapes::RequestView;
 
 use super::answer::{ApprovalKind, RequestAnswerOptions, request_sender};
 use super::show;
@@ -116,7 +116,7 @@ fn word_question(
     detail: &ItemDetail,
     effect: AnswerEffect,
 ) -> String {
-    let &AnswerRequest { id, answer, all } = params;
+    let &AnswerRequest { id, answer, all, .. } = params;
     let usual = question_for(detail, UserAction::Answer(id, answer));
     let own = match approval {
         ApprovalKind::Act => question_for(detail, UserAction::Instruct(id)).or(usual),

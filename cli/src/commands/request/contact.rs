@@ -2,8 +2,8 @@
 //! Spec: §11, §6.9
 
 use messaging_core::ids::PersonId;
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::Subject;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::Subject;
 use messaging_ipc::shapes::Ask;
 
 use crate::context::{CliContext, DaemonLink};

@@ -5,13 +5,12 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::detail::RequestRecipient;
 use messaging_actions::overview::MAILBOX;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::held::DraftBasis;
-use messaging_ipc::latest::{HoldCause, ListRequests, RequestView};
-use messaging_ipc::params::consent::{Answer, Subject};
-use messaging_ipc::shapes::Direction;
-use messaging_ipc::share;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::{Answer, ListRequests, Subject};
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::held::DraftBasis;
+use messaging_ipc::methods::share;
+use messaging_ipc::shapes::{Direction, HoldCause, RequestView};
 
 use super::answer::{ApprovalKind, RequestAnswerOptions, RequestSelectionArgs};
 use super::{revoke, sender};
@@ -214,12 +213,11 @@ async fn find_colleagues_request(
     let Ok(request) = id.find_request(link).await else { return Ok(None) };
     let (RequestView::Message(held) | RequestView::Task(held)) = &request else { return Ok(None) };
     let overview = super::show::read_overview(context, link, &request).await?;
-    let exchange =
-        overview.attention.exchanges.iter().flatten().find(|exchange| exchange.id == held.id);
+    let exchange = overview.attention.exchanges.iter().find(|exchange| exchange.id == held.id);
     let Some(exchange) = exchange.filter(|exchange| exchange.direction == Direction::In) else {
         return Ok(None);
     };
-    if overview.is_me(&held.person) || held.reasons().cause == Some(HoldCause::RemovedDevice) {
+    if overview.is_me(&held.person) || held.hold.cause == Some(HoldCause::RemovedDevice) {
         return Ok(None);
     }
 
@@ -307,7 +305,7 @@ async fn given_or_only_request(
     let names = link.fetch_display_names(&waiting_requests).await;
     let describe_request = |request: &RequestView| match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            let who = match held.reasons().outgoing_to {
+            let who = match held.hold.outgoing_to {
                 Some(to) => format!("to {}", to.as_untrusted()),
                 None => names.format_address(&held.address),
             };

@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use messaging_actions::detail::held_message;
 use messaging_actions::names::{DisplayNames, format_requester};
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{Approval, HeldAsk, ListRequests, RequestView};
-use messaging_ipc::shapes::NoticeFrom;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListRequests;
+use messaging_ipc::shapes::{Approval, HeldAsk, NoticeFrom, RequestView};
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -71,9 +71,7 @@ impl RequestListArgs {
         let (flags, reasons): (Vec<_>, Vec<_>) = warnings.unzip();
         table.add_optional_column("FLAGS", flags.iter().map(Option::as_ref));
         let is_ours = |row: usize| match waiting_requests.requests.get(row) {
-            Some(RequestView::Message(held) | RequestView::Task(held)) => {
-                held.reasons().cause.is_some()
-            }
+            Some(RequestView::Message(held) | RequestView::Task(held)) => held.hold.cause.is_some(),
             _ => false,
         };
         let (judges, ours): (Vec<_>, Vec<_>) = reasons
@@ -161,8 +159,8 @@ fn request_row(
     request: &RequestView,
 ) -> [TableCell; 6] {
     let held_request_row = |kind, ask: &HeldAsk| {
-        let recipient = match ask.reasons().outgoing_to {
-            Some(to) if ask.reasons().is_held_message() => to.one_line(400),
+        let recipient = match ask.hold.outgoing_to {
+            Some(to) if ask.hold.is_held_message() => to.one_line(400),
             _ => ask.to.to_string(),
         };
         [

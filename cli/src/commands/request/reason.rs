@@ -1,11 +1,11 @@
 //! Tells the sender of a declined request why, if the person agrees.
 //! Spec: §11
 
-use messaging_ipc::current::call;
-use messaging_ipc::latest::RequestView;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::PersonSend;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::conv::PersonSend;
 use messaging_ipc::scalars::{Room, Str};
+use messaging_ipc::shapes::RequestView;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;

@@ -3,9 +3,9 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{HoldCause, ListRequests, RequestView};
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::{Answer, ListRequests};
+use messaging_ipc::shapes::{HoldCause, RequestView};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -50,7 +50,7 @@ async fn list(link: &DaemonLink<'_>) -> Result<Vec<RequestView>, CliError> {
     let mut requests = link.call::<call::RequestList>(&ListRequests::default()).await?.requests;
     requests.retain(|request| match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            held.reasons().cause == Some(HoldCause::Restored)
+            held.hold.cause == Some(HoldCause::Restored)
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => false,
     });

@@ -3,9 +3,9 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::RevokeApproval;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::consent::RevokeApproval;
 use messaging_ipc::scalars::Printable;
 
 use crate::context::DaemonLink;
@@ -47,7 +47,7 @@ pub(super) async fn list_allowed(link: &DaemonLink<'_>) -> Vec<(Ulid, String)> {
     // A daemon under a supervising host has no such list.
     let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
     let names = link.fetch_display_names(&attention).await;
-    let allowed = attention.exchanges.iter().flatten().filter(|exchange| exchange.allowed);
+    let allowed = attention.exchanges.iter().filter(|exchange| exchange.allowed);
     allowed
         .map(|exchange| {
             let sender = names.format_peer(&exchange.peer);

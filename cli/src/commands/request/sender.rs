@@ -4,8 +4,9 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::input;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{ListRequests, RequestView};
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListRequests;
+use messaging_ipc::shapes::RequestView;
 
 use crate::address::person::find_person;
 use crate::address::{CliRecipient, own_person};
@@ -39,8 +40,8 @@ pub(super) async fn only_request_from(
             Some((held.id, held.preview.as_untrusted().to_owned()))
         }
         RequestView::Message(held) | RequestView::Task(held)
-            if held.reasons().is_held_message()
-                && held.reasons().outgoing_to.is_some_and(|to| {
+            if held.hold.is_held_message()
+                && held.hold.outgoing_to.is_some_and(|to| {
                     to.as_untrusted() == typed
                         || to.as_untrusted().split('/').next() == Some(&typed)
                 }) =>

@@ -8,9 +8,9 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::overview::DeviceOverview;
 use messaging_core::jcs;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::RequestView;
-use messaging_ipc::params::consent::GetRequest;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::GetRequest;
+use messaging_ipc::shapes::RequestView;
 
 use crate::answering::held::HeldMessage;
 use crate::complete;

@@ -10,10 +10,10 @@ use messaging_core::input;
 use messaging_core::peer_text::one_line;
 use messaging_core::presence::PresenceText;
 use messaging_harness::workspace::AgentWorkspace;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::share::SetShare;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Count, List};
-use messaging_ipc::share::SetShare;
 use messaging_share::{ShareHarness, SharedFiles};
 use serde_json::json;
 

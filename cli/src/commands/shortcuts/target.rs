@@ -6,11 +6,9 @@ use std::collections::BTreeMap;
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListAgents;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::{AgentState, ListAgents, ReadAgent};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::people::ReadAgent;
-use messaging_ipc::results::people::AgentState;
 use messaging_ipc::scalars::{Count, Target};
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
 use messaging_worker::WorkerAwaitingReview;
@@ -124,7 +122,7 @@ pub(super) async fn ended_agent(caller: &WorkerApiClient<'_>, name: &str) -> Opt
     };
     caller.link.call::<call::AgentsRead>(&params).await.ok()?;
 
-    let own = caller.link.call::<call::DaemonStatus>(&Nothing {}).await.ok()?.released.identity?;
+    let own = caller.link.call::<call::DaemonStatus>(&Nothing {}).await.ok()?.identity?;
     Some(CommandTarget::Agent {
         address: Address { person: own.person, session: params.agent, label: None },
         is_local: true,

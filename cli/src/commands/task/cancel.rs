@@ -4,8 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_actions::wording::task_state;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call;
-use messaging_ipc::params::task;
+use messaging_ipc::call;
+use messaging_ipc::methods::task;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::TaskRole;
 

@@ -9,10 +9,9 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::task_state;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::task::{ListAll, ListTasks, TaskPage};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::task::{ListAll, ListTasks};
-use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
@@ -240,7 +239,6 @@ async fn resolve_peer_address(
         let own_identity = link
             .call::<call::DaemonStatus>(&Nothing {})
             .await?
-            .released
             .identity
             .ok_or_else(incomplete_address_error)?;
         address = format!("{address}@{}", own_identity.label);

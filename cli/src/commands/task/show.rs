@@ -9,11 +9,10 @@ use messaging_actions::wording::{artifact_name, task_state};
 use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::peer_text::FenceKind;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::event::{Event, TaskChange};
-use messaging_ipc::params::task::{Get, GetAny};
+use messaging_ipc::methods::task::{Get, GetAny, OneTask};
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{A2aObject, TaskStatus};
 

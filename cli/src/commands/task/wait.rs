@@ -7,7 +7,7 @@ use clap_complete::ArgValueCompleter;
 use jiff::Timestamp;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::task::TaskState;
-use messaging_ipc::results::task::OneTask;
+use messaging_ipc::methods::task::OneTask;
 use messaging_ipc::shapes::TaskRecord;
 use tokio::time::{Instant, timeout};
 

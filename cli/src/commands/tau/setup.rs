@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_tau_hub::settings::{TauMailWaitMode, TauSettings};
 use messaging_tau_hub::status::{TauHubFetchState, TauHubStatus};

@@ -2,8 +2,8 @@
 //! Spec: §11, §8.2 "Admitting a machine without a ticket"
 
 use messaging_core::ticket::AdmitCard;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::Add as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::Add as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;

@@ -1,7 +1,7 @@
 //! `messaging team cancel`.
 //! Spec: §11, §8.2 "Founding keys"
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;

@@ -3,9 +3,9 @@
 
 use std::time::{Duration, Instant};
 
-use messaging_ipc::current::call;
-use messaging_ipc::params::device::Wait;
-use messaging_ipc::results::team::Claimed;
+use messaging_ipc::call;
+use messaging_ipc::methods::device::Wait;
+use messaging_ipc::methods::team::Claimed;
 use messaging_ipc::scalars::Count;
 
 use crate::context::CliContext;

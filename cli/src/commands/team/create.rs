@@ -4,8 +4,8 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Hash, Label, RelayUrl, RosterPerson, TeamName};
 use messaging_core::input::relay_url;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::{Create as Params, WithKey};
+use messaging_ipc::call;
+use messaging_ipc::methods::team::Create as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -57,13 +57,14 @@ impl TeamCreateArgs {
         let link = context.connect().await?;
 
         let relay = relay::with_tls_if_pinned(self.relay, self.key);
-        let params = Params { relay: relay.clone(), team: self.name, person: self.person, label };
-        let created = match self.key {
-            None => link.call::<call::TeamCreate>(&params).await,
-            Some(relay_key) => {
-                link.call::<call::TeamCreatePinned>(&WithKey { relay_key, params }).await
-            }
+        let params = Params {
+            relay: relay.clone(),
+            team: self.name,
+            person: self.person,
+            label,
+            relay_key: self.key,
         };
+        let created = link.call::<call::TeamCreate>(&params).await;
         let created_team =
             created.map_err(|fault| suggest_address_check(fault).with_relay_address(&relay))?;
         CliMailbox::create_default(context).await;

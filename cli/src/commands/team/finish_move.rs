@@ -1,7 +1,7 @@
 //! `messaging team finish-move`.
 //! Spec: §11, §4
 
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 

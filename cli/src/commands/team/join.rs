@@ -4,8 +4,8 @@
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
 use messaging_core::ticket::{InviteTicket, Pinned};
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::Join as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::Join as Params;
 
 use crate::context::CliContext;
 use crate::devices::confirming::ConfirmDevicesArgs;

@@ -3,10 +3,10 @@
 
 use messaging_actions::wording::count_with_noun;
 use messaging_core::code::Code;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ListRequests;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::ListRequests;
+use messaging_ipc::methods::team::OneMachine;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::team::OneMachine;
 use messaging_ipc::shapes::RelayState;
 
 use crate::context::{CliContext, DaemonLink};

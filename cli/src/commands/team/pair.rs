@@ -3,9 +3,8 @@
 
 use messaging_core::ids::{Label, RosterPerson};
 use messaging_core::ticket::{Pinned, TeamCard};
-use messaging_ipc::current::call;
-use messaging_ipc::latest::WithKey;
-use messaging_ipc::params::team::Pair as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::Pair as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -44,13 +43,8 @@ impl TeamPairArgs {
             crate::input::read_card(&self.team).await?;
         let link = context.connect().await?;
         team::reach::note_route(context, route.as_ref());
-        let params = Params { relay, team, person: self.person, label };
-        let pair_result = match relay_key {
-            None => link.call::<call::TeamPair>(&params).await?,
-            Some(relay_key) => {
-                link.call::<call::TeamPairPinned>(&WithKey::new(relay_key, route, params)).await?
-            }
-        };
+        let params = Params { relay, team, person: self.person, label, relay_key, route };
+        let pair_result = link.call::<call::TeamPair>(&params).await?;
         let note = format!(
             "Give this card to an admin, who should see the device id {} when adding it.\nNext: once the device \
              is added, run `messaging team claim`.",

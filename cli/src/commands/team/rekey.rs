@@ -2,8 +2,8 @@
 //! Spec: §11, §4 "Encryption-key rotation"
 
 use clap_complete::ArgValueCompleter;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::OneMachine;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::OneMachine;
 
 use super::TeamDeviceRef;
 use crate::context::CliContext;

@@ -4,9 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::{RosterPerson, Ulid};
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::{OneMachine, Revoke};
-use messaging_ipc::results::team::TeamView;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::{OneMachine, Revoke, TeamView};
 use messaging_ipc::shapes::Member;
 use serde_json::json;
 

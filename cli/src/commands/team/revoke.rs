@@ -4,8 +4,8 @@
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::Revoke as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::Revoke as Params;
 
 use crate::complete;
 use crate::context::CliContext;

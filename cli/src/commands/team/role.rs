@@ -4,8 +4,8 @@
 use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_core::roster::Role;
-use messaging_ipc::current::call;
-use messaging_ipc::params::team::SetRole as Params;
+use messaging_ipc::call;
+use messaging_ipc::methods::team::SetRole as Params;
 
 use super::TeamDeviceRef;
 use crate::context::CliContext;

@@ -3,8 +3,8 @@
 
 use messaging_core::ids::PersonId;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
-use messaging_ipc::params::people::OnePerson;
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OnePerson;
 use messaging_ipc::shapes::{Direction, Relation};
 use messaging_transcripts::{
     ChangeStory, ChangedLines, CodeChange, CodePlace, CodeQuestion, CommitSummary, QuestionSubject,

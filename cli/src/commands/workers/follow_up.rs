@@ -5,7 +5,7 @@ use messaging_actions::merge::HandedBackWork;
 use messaging_actions::review;
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Worker;

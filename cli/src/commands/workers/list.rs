@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use messaging_actions::namesakes::WorkerNamesakes;
 use messaging_actions::worker_rows::{WorkerRow, WorkerRowSource};
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::{Activities, Workers};
-use messaging_ipc::params::worker::ListWorkers;
+use messaging_ipc::call;
+use messaging_ipc::methods::activity::Activities;
+use messaging_ipc::methods::worker::{ListWorkers, Workers};
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{
     RepositoryCache, WorkReviewFacts, WorkerAwaitingReview, WorkerRunRecord, WorkerStage,

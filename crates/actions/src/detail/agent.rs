@@ -2,8 +2,8 @@
 //! Spec: §11
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::latest::AgentView;
-use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
+use messaging_ipc::methods::people::AgentView;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, TaskListItem, TaskRole};
 
 use super::task::cancel_choice;

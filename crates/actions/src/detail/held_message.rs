@@ -1,7 +1,8 @@
 //! Describes a message that an agent or a draft's model has written, and that waits for the person.
 //! Spec: §11 "Held messages"
 
-use messaging_ipc::latest::{HeldAsk, HoldCause, RequestText, RequestView};
+use messaging_ipc::methods::consent::RequestText;
+use messaging_ipc::shapes::{HeldAsk, HoldCause, RequestView};
 use messaging_runtime::program::quoted;
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
@@ -11,7 +12,7 @@ use crate::action::{AttachmentSource, MessageDestination, UserAction};
 pub fn held_message(request: &RequestView) -> Option<&HeldAsk> {
     match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            held.reasons().is_held_message().then_some(held)
+            held.hold.is_held_message().then_some(held)
         }
         RequestView::Contact { .. } | RequestView::Suggestion { .. } => None,
     }
@@ -21,7 +22,7 @@ pub fn held_message(request: &RequestView) -> Option<&HeldAsk> {
 pub fn send_grant_hint(held: &HeldAsk) -> Option<String> {
     let recipient = recipient(held);
     let subject = recipient.split(['/', ' ']).next()?;
-    (held.reasons().headless && held.reasons().cause == Some(HoldCause::Unseen)).then(|| {
+    (held.hold.headless && held.hold.cause == Some(HoldCause::Unseen)).then(|| {
         format!(
             "To let your agents write to {subject} unseen, run `messaging grant set {} --send open`.",
             quoted(subject)
@@ -31,7 +32,7 @@ pub fn send_grant_hint(held: &HeldAsk) -> Option<String> {
 
 impl ItemDetail {
     pub(super) fn of_held_message(held: &HeldAsk, content: Option<&RequestText>) -> Self {
-        let cause = held.reasons().cause;
+        let cause = held.hold.cause;
         let is_draft = cause == Some(HoldCause::Draft);
         let title = if is_draft { "Draft, not sent yet" } else { "Message, not sent yet" };
         let mut detail = Self::new(title, format!("To {}", recipient(held)));
@@ -65,7 +66,7 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
     let id = held.id;
     let recipient = recipient(held);
     let effect = match content.and_then(|content| content.question.as_ref()) {
-        _ if held.reasons().cause == Some(HoldCause::Draft) => " The question keeps waiting.",
+        _ if held.hold.cause == Some(HoldCause::Draft) => " The question keeps waiting.",
         Some(_) => " A question or task that it leaves unanswered is denied.",
         None => "",
     };
@@ -89,5 +90,5 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
 
 /// Names everybody who would read it, however many members a channel has.
 fn recipient(held: &HeldAsk) -> String {
-    held.reasons().outgoing_to.map(|to| to.one_line(usize::MAX)).unwrap_or_default()
+    held.hold.outgoing_to.map(|to| to.one_line(usize::MAX)).unwrap_or_default()
 }

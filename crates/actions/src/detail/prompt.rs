@@ -1,7 +1,7 @@
 //! Describes an agent's permission prompt.
 //! Spec: §11 "Activity and approvals"
 
-use messaging_ipc::latest::Approval;
+use messaging_ipc::shapes::Approval;
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::UserAction;

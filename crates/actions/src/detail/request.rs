@@ -5,10 +5,10 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
 use messaging_draft::DraftAgent;
-use messaging_ipc::exchange::OpenExchange;
-use messaging_ipc::latest::{HeldAsk, HoldCause, RequestText, RequestView};
-use messaging_ipc::params::consent::Answer;
-use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::methods::consent::{Answer, RequestText};
+use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
+use messaging_ipc::shapes::{HeldAsk, HoldCause, RequestView};
 use messaging_transcripts::CodeQuestion;
 
 use super::held_message::{self, held_message};
@@ -65,7 +65,7 @@ impl ItemDetail {
                 detail.add("From", subject);
                 detail.add("Device", held.device).audience = FactAudience::Script;
                 detail.add("For", &held.to);
-                if let Some(recipient) = held.reasons().outgoing_to {
+                if let Some(recipient) = held.hold.outgoing_to {
                     detail.add("Outgoing to", recipient.one_line(400));
                 }
                 detail.add_value("Arrived", FactValue::Past(held.held_at));
@@ -76,7 +76,7 @@ impl ItemDetail {
                 for (label, reason) in wording::request_reasons(held) {
                     detail.add(label, reason.one_line(usize::MAX));
                 }
-                if held.reasons().unconfirmed {
+                if held.hold.unconfirmed {
                     detail.warnings.push(
                         "Its device has your name, but you have not confirmed that it is yours.",
                     );
@@ -183,7 +183,7 @@ impl DeviceOverview {
             RequestView::Message(held) | RequestView::Task(held) => match self
                 .request_recipient(held)
             {
-                _ if held.reasons().cause == Some(HoldCause::RemovedDevice) => vec![deny],
+                _ if held.hold.cause == Some(HoldCause::RemovedDevice) => vec![deny],
                 _ if content.is_none() => vec![deny, block],
                 _ if self.is_me(&held.person) && held.reason.is_some() => vec![once, deny],
                 RequestRecipient::Person if write.is_some() && self.question(id).is_some() => {
@@ -268,7 +268,7 @@ impl DeviceOverview {
     }
 
     fn exchange(&self, id: Ulid) -> Option<&OpenExchange> {
-        self.attention.exchanges.iter().flatten().find(|open| open.id == id)
+        self.attention.exchanges.iter().find(|open| open.id == id)
     }
 
     /// Says who gets a request once it is allowed.
@@ -283,11 +283,7 @@ impl DeviceOverview {
 
     /// Whether the person can answer a request in place of its agent.
     pub fn is_answerable(&self, id: Ulid) -> bool {
-        self.attention
-            .exchanges
-            .iter()
-            .flatten()
-            .any(|exchange| exchange.id == id && exchange.answerable)
+        self.attention.exchanges.iter().any(|exchange| exchange.id == id && exchange.answerable)
     }
 
     fn answer_choice(&self, id: Ulid) -> Option<DetailChoice> {

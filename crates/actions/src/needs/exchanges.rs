@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 
 use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
-use messaging_ipc::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
-use messaging_ipc::latest::{HoldCause, RequestView};
-use messaging_ipc::results::people::AgentState;
-use messaging_ipc::shapes::{A2aObject, Direction, InboxItem, InboxStage, TaskRole};
+use messaging_ipc::methods::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
+use messaging_ipc::methods::people::AgentState;
+use messaging_ipc::shapes::{
+    A2aObject, Direction, HoldCause, InboxItem, InboxStage, RequestView, TaskRole,
+};
 use serde::Serialize;
 
 use super::{AttentionItemSummary, AttentionKind, QuestionWording, TEXT_CHARS};
@@ -70,8 +71,7 @@ impl DeviceOverview {
             is_urgent: self.attention.unseen.iter().all(|item| item.id != request.id()),
         });
 
-        let mut exchanges =
-            self.attention.exchanges.clone().unwrap_or_else(|| self.exchanges_of_older_daemon());
+        let mut exchanges = self.attention.exchanges.clone();
         // One reply answers all the questions of the person's own agent, so only the newest is listed.
         let mut askers = BTreeSet::new();
         exchanges.reverse();
@@ -120,7 +120,7 @@ impl DeviceOverview {
 
     /// Counts the person's unread messages that are listed as a result or a question.
     pub fn count_unread_in_needs(&self) -> u64 {
-        let exchanges = self.attention.exchanges.iter().flatten();
+        let exchanges = self.attention.exchanges.iter();
         let answers = exchanges
             .filter(|exchange| exchange.state == ExchangeState::Answered)
             .filter_map(|exchange| exchange.answer);
@@ -169,7 +169,7 @@ impl DeviceOverview {
             let id = exchange.task_id.unwrap_or(exchange.id);
             Some(AwaitedExchange { id, state: exchange.state, who, text, reason, line })
         };
-        self.attention.exchanges.iter().flatten().filter_map(describe).collect()
+        self.attention.exchanges.iter().filter_map(describe).collect()
     }
 
     /// Whether the person's own message waits for their agent's next turn. Writing again would only add another.
@@ -296,54 +296,6 @@ impl DeviceOverview {
             is_urgent: matches!(kind, AttentionKind::Question | AttentionKind::Input),
         })
     }
-
-    /// Derives the exchanges from the lists of a daemon that sends none.
-    fn exchanges_of_older_daemon(&self) -> Vec<OpenExchange> {
-        let received = |item: &InboxItem, state| {
-            let mut exchange = OpenExchange::new(
-                item.id,
-                Direction::In,
-                item.from.clone(),
-                item.to.clone(),
-                state,
-                item.preview.clone(),
-            );
-            exchange.task_id = item.task_id;
-            exchange
-        };
-        let questions = self
-            .attention
-            .questions
-            .iter()
-            .rev()
-            .map(|item| received(item, ExchangeState::WithPerson));
-        let unseen =
-            self.attention.unseen.iter().map(|item| received(item, ExchangeState::NotWoken));
-
-        let tasks = self
-            .tasks
-            .iter()
-            .filter(|task| task.role == TaskRole::Requester && ASKING.contains(&task.status.state));
-        let tasks = tasks.map(|task| {
-            let state = if task.session.as_str() == MAILBOX {
-                ExchangeState::NeedsInput
-            } else {
-                ExchangeState::AskerStopped
-            };
-            let text = task.status.message.as_ref().map(A2aObject::text).unwrap_or_default();
-            let mut exchange = OpenExchange::new(
-                task.id,
-                Direction::Out,
-                task.peer.clone(),
-                task.session.clone(),
-                state,
-                text.into(),
-            );
-            exchange.task_id = Some(task.id);
-            exchange
-        });
-        questions.chain(tasks).chain(unseen).collect()
-    }
 }
 
 /// Says whose move it is, unless the outcome has arrived. `person` is the other side's.
@@ -370,21 +322,21 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
     let id = request.id();
     let (kind, who, text, step) = match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            let from = if held.reasons().unconfirmed {
+            let from = if held.hold.unconfirmed {
                 format!("unconfirmed {}@{}", held.person, held.label)
             } else {
                 overview.agent_name(&held.person, &held.agent)
             };
             let to = held
-                .reasons()
+                .hold
                 .outgoing_to
                 .map_or_else(|| overview.own_session_name(&held.to), |to| to.one_line(400));
-            let cause = held.reasons().cause;
+            let cause = held.hold.cause;
             let note = match cause {
                 Some(HoldCause::RemovedDevice) => &format!(" (removed device {})", held.label),
                 Some(HoldCause::Restored) => " (restored)",
                 Some(HoldCause::Draft) => " (draft)",
-                _ if held.reasons().is_held_message() => " (not sent yet)",
+                _ if held.hold.is_held_message() => " (not sent yet)",
                 _ => "",
             };
             let sender_and_recipient = format!("{from} → {to}{note}");

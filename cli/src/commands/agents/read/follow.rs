@@ -6,12 +6,11 @@ use std::slice;
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::event::Event;
+use messaging_ipc::methods::conv::{FindLines, Subscribe};
+use messaging_ipc::methods::people::{AgentRead, ReadAgent};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::conv::{FindLines, Subscribe};
-use messaging_ipc::params::people::ReadAgent;
-use messaging_ipc::results::people::AgentRead;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{ConvEntry, Direction};
 

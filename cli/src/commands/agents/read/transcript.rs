@@ -5,11 +5,10 @@ use messaging_actions::wording::task_state;
 use messaging_core::code::Code;
 use messaging_core::jcs;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
-use messaging_ipc::latest::ChatLine;
-use messaging_ipc::params::people::OneMessage;
-use messaging_ipc::params::task::GetAny;
-use messaging_ipc::shapes::{A2aObject, ConvEntry, Direction};
+use messaging_ipc::call;
+use messaging_ipc::methods::people::OneMessage;
+use messaging_ipc::methods::task::GetAny;
+use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, Direction};
 use serde_json::{Map, Value, json};
 
 use crate::chat_view::transcript::state_word;

@@ -7,11 +7,10 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::task_state;
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::event::{Event, TaskChange};
+use messaging_ipc::methods::task::{ListTasks, TaskPage};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::task::ListTasks;
-use messaging_ipc::results::task::TaskPage;
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole, TaskStatus};
 

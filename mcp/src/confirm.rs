@@ -13,8 +13,8 @@ use std::sync::{Mutex, PoisonError};
 
 use messaging_core::ids::Ulid;
 use messaging_core::limits::HELD_PER_SENDER;
-use messaging_ipc::current::call::{HeldConfirm, HeldGet};
-use messaging_ipc::held::{ConfirmHeld, GetHeld, HeldText};
+use messaging_ipc::call::{HeldConfirm, HeldGet};
+use messaging_ipc::methods::held::{ConfirmHeld, GetHeld, HeldText};
 use messaging_ipc::shapes::Waiting;
 use messaging_tools::ToolCallResult;
 use serde::Deserialize;

@@ -16,13 +16,12 @@ use messaging_harness::provider::window;
 use messaging_harness::session_facts::{self, SessionFact, SessionFacts};
 use messaging_harness::session_file::{self, SessionFile, SessionFileRecord};
 use messaging_harness::table::{Harness, WakeMethod};
-use messaging_ipc::current::call::{EventsSubscribe, SessionRegister};
+use messaging_ipc::call::{EventsSubscribe, SessionRegister};
 use messaging_ipc::event::Event;
 use messaging_ipc::hello::Mismatch;
-use messaging_ipc::latest;
 use messaging_ipc::methods::Method;
+use messaging_ipc::methods::session::Register;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::{Secret, SessionKey};
 use messaging_ipc::shapes::{A2aObject, SessionState, SessionTier, Worker};
 use messaging_runtime::log::{JsonLogger, LogSeverity};
@@ -265,11 +264,8 @@ impl McpDaemonLink {
     /// Connects, and returns the daemon's version if this process should be replaced by it.
     async fn version_to_follow(&self) -> Option<String> {
         match self.open().await {
-            Ok(open) => Some(open.client.hello())
-                .filter(|hello| hello.is_newer())
-                .map(|hello| hello.version.clone()),
             Err(ClientError::Mismatch(Mismatch::Release { daemon })) => Some(daemon),
-            Err(_) => None,
+            _ => None,
         }
     }
 
@@ -388,11 +384,7 @@ impl McpDaemonLink {
         // A new team's daemon does not know the worker, which must not take the name of a window in its folder.
         let worker_name = self.with_session_file(SessionFile::worker_name).flatten();
         let model = confirmation::model_run(Harness::parse(self.agent().as_str()));
-        let with_model = |register: Register| {
-            let mut register = latest::Register::from(register);
-            register.model = Some(model);
-            register
-        };
+        let with_model = |register| Register { model: Some(model), ..register };
         let register = Register {
             name: requests_name.then(|| worker_name.unwrap_or_else(|| self.options.name.clone())),
             tier: Some(tier),
@@ -408,13 +400,6 @@ impl McpDaemonLink {
             folder.as_deref().or(self.options.cwd.as_deref()),
             &self.options.channels,
         );
-        if client.hello().is_older() {
-            // It may not hold what this agent writes to a colleague.
-            return Err(ClientError::Unfit {
-                code: Code::DaemonUnavailable,
-                message: "the daemon is older than this server, and needs `messaging daemon restart`",
-            });
-        }
         let registered = client.call::<SessionRegister>(&with_model(register)).await?;
         self.with_session_file(|file| window::record_at_start(file, &registered.name));
         self.facts().inspect(|facts| facts.set_name(&registered.name));

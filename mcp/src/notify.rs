@@ -9,7 +9,7 @@ use messaging_core::ids::Ulid;
 use messaging_core::json;
 use messaging_harness::note::{self, HookNoteLimits};
 use messaging_ipc::methods::Method;
-use messaging_ipc::results::inbox::InboxPage;
+use messaging_ipc::methods::inbox::InboxPage;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tools::AgentTools;

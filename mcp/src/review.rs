@@ -12,9 +12,11 @@ use messaging_core::peer_text::{PeerText, one_line, terminal_safe};
 use messaging_harness::form::{self, FIELD};
 use messaging_harness::session_facts::SessionFact;
 use messaging_harness::unsent_answer::UnsentAnswer;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::current::call::{FormAnswer, FormOpen};
-use messaging_ipc::window::{AgentWindow, AnswerForm, AnsweredForm, FormChoice, RequestForm};
+use messaging_ipc::call::{FormAnswer, FormOpen};
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::window::{
+    AgentWindow, AnswerForm, AnsweredForm, FormChoice, RequestForm,
+};
 use rmcp::model::{
     CallToolRequestParams, CallToolResponse, CallToolResult, ContentBlock, InputRequiredResult,
     RequestMetaObject,

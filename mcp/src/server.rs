@@ -9,7 +9,7 @@ use messaging_core::json;
 use messaging_harness::session_file::{SessionFile, worker};
 use messaging_harness::table::Harness;
 use messaging_harness::{approval, confirmation, form, why_tool};
-use messaging_ipc::held::CONFIRM_TOOL;
+use messaging_ipc::methods::held::CONFIRM_TOOL;
 use messaging_tools::schema::{TOOLS, ToolDefinition as Described, WORKER_TOOLS};
 use messaging_tools::{ToolCallResult, ToolError, instructions};
 use messaging_worker::WorkerHarness;

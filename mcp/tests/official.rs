@@ -244,7 +244,7 @@ fn drive(client: impl Fn(&str) -> Command) {
         tools().map(|(tool, arguments, _)| (call(tool, arguments), Some(code))).into()
     };
     run(private_home().path(), &all("daemon_unavailable"));
-    let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
+    let hello = Hello { version: "0.0.9".into(), ..Hello::new(1, None) };
     let other = for_agents(FakeDaemon::greeting(hello.line(), script));
     run(other.home(), &all("daemon_mismatch"));
 }

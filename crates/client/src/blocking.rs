@@ -43,8 +43,8 @@ impl Blocking {
     /// Errors: `daemon_unavailable`, `daemon_mismatch`, `forbidden`; see [`Place::check`].
     pub fn connect(place: &Place, socket: Socket, until: Instant) -> Result<Self, ClientError> {
         Self::connect_to_any_version(place, socket, until)
-            .and_then(|(connection, hello)| {
-                hello.admit().map(|_| connection).map_err(ClientError::Mismatch)
+            .and_then(|connection| {
+                connection.hello.clone().admit().map(|_| connection).map_err(ClientError::Mismatch)
             })
             .inspect_err(|error| {
                 tracing::debug!(event = "daemon.unreachable", cause = &*error.message())
@@ -59,7 +59,7 @@ impl Blocking {
         place: &Place,
         socket: Socket,
         until: Instant,
-    ) -> Result<(Self, Hello), ClientError> {
+    ) -> Result<Self, ClientError> {
         let path = place.check(socket)?;
         let socket = local::dial(&path, until.saturating_duration_since(Instant::now()))
             .map_err(|error| connect_error(&error))?;
@@ -74,8 +74,8 @@ impl Blocking {
         let hello = Hello::parse(&hello).map_err(ClientError::Mismatch)?;
         let lines = std::mem::replace(&mut connection.lines, Lines::new(LINE_BYTES));
         connection.lines = lines.widened(LINE_BYTES);
-        connection.hello = hello.clone();
-        Ok((connection, hello))
+        connection.hello = hello;
+        Ok(connection)
     }
 
     /// Moves the deadline of further calls.
@@ -112,10 +112,7 @@ impl Blocking {
                 Ok(Incoming::Answer { id: Some(RequestId::Number(id)), outcome })
                     if id == self.calls =>
                 {
-                    return outcome.map_err(|error| {
-                        ClientError::Refused(Box::new(error))
-                            .map_to_version_mismatch(&self.hello, method)
-                    });
+                    return outcome.map_err(|error| ClientError::Refused(Box::new(error)));
                 }
                 Ok(_) => {}
                 Err(_) => return Err(ClientError::Unreadable),

@@ -97,7 +97,22 @@ impl Client {
         patience: Duration,
     ) -> Result<(Self, Events), ClientError> {
         let (hello, stream, lines) = open(place, socket, patience.min(HELLO_TIMEOUT)).await?;
-        let hello = hello.admit().map_err(ClientError::Mismatch)?;
+        Ok(Self::serve(hello.admit().map_err(ClientError::Mismatch)?, stream, lines))
+    }
+
+    /// Connects to a daemon of any version. This is only for a wait that began before an upgrade, and must go on.
+    ///
+    /// Errors: as [`Client::connect`], except that another version is not an error.
+    pub async fn connect_to_any_version(
+        place: &Place,
+        socket: Socket,
+    ) -> Result<(Self, Events), ClientError> {
+        let (hello, stream, lines) = open(place, socket, HELLO_TIMEOUT).await?;
+        Ok(Self::serve(hello, stream, lines))
+    }
+
+    /// Starts the tasks that write and read a connection.
+    fn serve(hello: Hello, stream: LocalStream, lines: Lines) -> (Self, Events) {
         let (read, write) = stream.into_split();
         let (requests, outgoing) = mpsc::channel(IN_FLIGHT);
         let (told, events) = mpsc::channel(EVENTS);
@@ -111,7 +126,7 @@ impl Client {
             reader.abort();
             fail_pending_calls(&pending_calls);
         });
-        Ok((Self { hello, requests, pending, timeout: CALL_TIMEOUT }, Events { events }))
+        (Self { hello, requests, pending, timeout: CALL_TIMEOUT }, Events { events })
     }
 
     /// Sets the timeout for calls made through this handle.
@@ -143,22 +158,7 @@ impl Client {
 
     /// Like [`Client::call`], with untyped parameters and result.
     pub async fn call_json(&self, method: Method, params: Value) -> Result<Value, ClientError> {
-        let call = |params| self.call_raw(method.name(), Some(params), None);
-        let without_copies = without_copies(&params);
-        let result = call(params).await;
-        if let (Err(ClientError::Mismatch(_)), Some(params)) = (&result, without_copies) {
-            return call(params).await;
-        }
-
-        match result {
-            // These lists had no parameters at first. An older daemon then lists all that it has.
-            Err(ClientError::Mismatch(_))
-                if matches!(method, Method::AgentsList | Method::RequestList) =>
-            {
-                call(serde_json::json!({})).await
-            }
-            result => result,
-        }
+        self.call_raw(method.name(), Some(params), None).await
     }
 
     /// Calls a method by name, with untyped parameters and an optional host grant.
@@ -200,22 +200,10 @@ impl Client {
         let start = Instant::now();
         let result = timeout(self.timeout, exchange)
             .await
-            .unwrap_or(Err(ClientError::Unavailable("the daemon did not answer in time")))
-            .map_err(|error| match Method::parse(method) {
-                Some(known) => error.map_to_version_mismatch(&self.hello, known),
-                None => error,
-            });
+            .unwrap_or(Err(ClientError::Unavailable("the daemon did not answer in time")));
         log_call(Method::parse(method).map_or("?", Method::name), start, result.as_ref().err());
         result
     }
-}
-
-/// Returns a chat method's parameters for a daemon before 0.4.0, which has no copies. `None` if they ask for none.
-fn without_copies(params: &Value) -> Option<Value> {
-    params.get("copies").or(params.get("byTime"))?;
-    let mut members = params.as_object()?.clone();
-    members.retain(|name, _| !["copies", "fromUnread", "byTime", "seqs"].contains(&name.as_str()));
-    Some(members.into())
 }
 
 /// Emits a debug event with a call's method, error code and duration.

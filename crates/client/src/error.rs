@@ -6,11 +6,7 @@ use std::fmt;
 
 use messaging_core::code::Code;
 use messaging_ipc::error::{Reason, RpcError};
-use messaging_ipc::hello::{Hello, Mismatch, release};
-use messaging_ipc::methods::Method;
-
-/// JSON-RPC's code for parameters of the wrong shape.
-const INVALID_PARAMS: i64 = -32_602;
+use messaging_ipc::hello::{Mismatch, release};
 
 /// Why a call gave no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,9 +46,7 @@ impl ClientError {
     #[must_use]
     pub fn reason(&self) -> Option<Reason> {
         let Self::Refused(error) = self else { return None };
-        // Daemons before 0.4.0 give these reasons only as their messages.
-        let mut unnamed = [Reason::KeyRevoked, Reason::RelayForbids].into_iter();
-        error.reason().or_else(|| unnamed.find(|reason| reason.message() == error.message))
+        error.reason()
     }
 
     /// Returns how long to wait before a rate-limited call is allowed, in ms.
@@ -71,23 +65,6 @@ impl ClientError {
             Self::Unfit { code, .. } => *code,
             Self::Refused(error) => error.as_code(),
             Self::Unreadable => Code::Internal,
-        }
-    }
-
-    /// If an older daemon refused a call because it lacks the method or a parameter, turns the refusal into a
-    /// version mismatch, which restarting the daemon fixes.
-    pub(crate) fn map_to_version_mismatch(self, hello: &Hello, method: Method) -> Self {
-        match &self {
-            // Callers answer a refused registration with `Register::for_older_daemon`.
-            Self::Refused(error)
-                if error.code == INVALID_PARAMS
-                    && hello.is_older()
-                    && method != Method::SessionRegister =>
-            {
-                Self::Mismatch(Mismatch::Release { daemon: hello.version.clone() })
-            }
-            Self::Refused(error) => hello.lacks(method, error).map_or(self, Self::Mismatch),
-            _ => self,
         }
     }
 

@@ -15,7 +15,7 @@
 //! use std::path::Path;
 //!
 //! use messaging_client::{Client, ClientError, Place, Socket};
-//! use messaging_ipc::latest::call;
+//! use messaging_ipc::call;
 //! use messaging_ipc::params::Nothing;
 //!
 //! async fn print_version(home: &Path) -> Result<(), ClientError> {

@@ -91,7 +91,7 @@ async fn events_that_nobody_reads_end_the_connection_rather_than_the_memory() {
 
 #[tokio::test]
 async fn version_mismatch_error_names_both_versions() {
-    let hello = Hello { version: "9.9.9".into(), protocol: 2, ..Hello::new(1, None) };
+    let hello = Hello { version: "9.9.9".into(), ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::Silence);
     let error = connect(&daemon).await.unwrap_err();
     assert_eq!(error.code(), Code::DaemonMismatch);

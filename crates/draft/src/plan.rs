@@ -8,8 +8,8 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{one_line, terminal_safe};
 use messaging_core::time::Ms;
 use messaging_harness::provider::Variables;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::held::DraftBasis;
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::held::DraftBasis;
 use messaging_share::{DraftSources, RunnerSettings, ShareError, ShareHarness, SharedFiles};
 use messaging_transcripts::{
     ChangeStory, FoundConversation, MatchBasis, PassageSize, SettingsFolder, TranscriptCatalog,

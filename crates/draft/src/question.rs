@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::answer::EarlierAnswer;
-use messaging_ipc::latest::AgentView;
+use messaging_ipc::methods::answer::EarlierAnswer;
+use messaging_ipc::methods::people::AgentView;
 use messaging_share::{Exchange, Question, ShareHarness};
 
 /// A question, with the exchange that it continues.

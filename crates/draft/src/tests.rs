@@ -7,7 +7,7 @@ use std::process::Command;
 
 use messaging_harness::provider::Variables;
 use messaging_harness::table::claude_code::provider::route;
-use messaging_ipc::held::DraftBasis;
+use messaging_ipc::methods::held::DraftBasis;
 use messaging_share::{DraftSources, ShareHarness};
 use serde_json::json;
 

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_ipc::current::call::CallerCheck;
-use messaging_ipc::params::session::{CheckCaller, ProcessRef};
+use messaging_ipc::call::CallerCheck;
+use messaging_ipc::methods::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
 use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};
 
@@ -218,7 +218,7 @@ fn daemon_reports_agent(place: &Place, family: &ProcessAncestry) -> bool {
             .iter()
             .map(|(process, _)| ProcessRef { pid: process.pid, start: process.start });
         let check_params = CheckCaller { ancestors: List::new(ancestor_refs.collect()).ok()? };
-        let (mut daemon, _) = Blocking::connect_to_any_version(
+        let mut daemon = Blocking::connect_to_any_version(
             place,
             Socket::Agent,
             Instant::now() + RESPONSE_TIMEOUT,

@@ -10,7 +10,7 @@ pub(crate) mod text;
 
 use std::path::{Path, PathBuf};
 
-use messaging_ipc::params::activity::MOST_CHANGES;
+use messaging_ipc::methods::activity::MOST_CHANGES;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::{Action, Change, EditedFile, PathText};
 use messaging_runtime::files::real;

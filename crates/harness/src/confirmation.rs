@@ -3,7 +3,7 @@
 //!
 //! A prompt that a harness may skip is no evidence, so there are only two routes.
 
-use messaging_ipc::held::ModelRun;
+use messaging_ipc::methods::held::ModelRun;
 use messaging_runtime::ancestry::ProcessAncestry;
 
 use crate::caller::is_started_by_window;

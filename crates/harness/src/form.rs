@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 use messaging_client::Place;
 use messaging_core::ids::Ulid;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::window::FormChoice;
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::window::FormChoice;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::clock;
 use messaging_runtime::log::diagnostics::LogFailure as _;

@@ -32,7 +32,7 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::random::Random;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::methods::session::Register;
 use messaging_ipc::shapes::{InboxItem, SessionState};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::diagnostics::elapsed_ms;
@@ -234,6 +234,11 @@ struct HookHandler<'a> {
 /// prints nothing more, because a model might read it.
 pub(crate) fn connect(place: &Place, deadline: Instant) -> Option<Blocking> {
     Blocking::connect(place, Socket::Agent, deadline).ok()
+}
+
+/// Connects again during a wait, which goes on even if the daemon has restarted into another version.
+fn reconnect(place: &Place, deadline: Instant) -> Option<Blocking> {
+    Blocking::connect_to_any_version(place, Socket::Agent, deadline).ok()
 }
 
 impl HookHandler<'_> {

@@ -12,7 +12,7 @@ mod window;
 use messaging_core::consent::ConsentClass;
 use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::random::Random;
-use messaging_ipc::results::news::{NewsEntry, SenderEmails};
+use messaging_ipc::methods::news::{NewsEntry, SenderEmails};
 use messaging_ipc::shapes::{InboxItem, TaskListItem};
 
 pub use introduction::introduction;

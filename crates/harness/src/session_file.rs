@@ -26,7 +26,7 @@ use messaging_core::json::utf16_cut;
 use messaging_core::limits::PRESENCE_TEXT;
 use messaging_core::random::{self, Random};
 use messaging_core::{b64, jcs};
-use messaging_ipc::params::session::{HostLocation, Register};
+use messaging_ipc::methods::session::{HostLocation, Register};
 use messaging_ipc::scalars::{List, Secret, SessionKey, Str};
 use messaging_ipc::shapes::{SessionState, SessionTier};
 use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};

@@ -6,8 +6,8 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use messaging_ipc::params::activity::{Dialog, MOST_WAIT_SECONDS};
-use messaging_ipc::window::LineTiming;
+use messaging_ipc::methods::activity::{Dialog, MOST_WAIT_SECONDS};
+use messaging_ipc::methods::window::LineTiming;
 use messaging_runtime::ancestry::ProcessIdentity;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
 use messaging_core::secrets;
-use messaging_ipc::params::activity::{Detail, Digest, ToolName};
+use messaging_ipc::methods::activity::{Detail, Digest, ToolName};
 use messaging_runtime::files::destination;
 use serde::Deserialize;
 use serde_json::{Value, json};

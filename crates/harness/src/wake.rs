@@ -12,8 +12,8 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_ipc::current::call::NewsDismiss;
-use messaging_ipc::params::news::Dismiss;
+use messaging_ipc::call::NewsDismiss;
+use messaging_ipc::methods::news::Dismiss;
 use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::files::is_gone;
 use messaging_runtime::log::diagnostics::LogFailure as _;

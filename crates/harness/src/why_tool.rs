@@ -4,7 +4,7 @@
 //! Only the hook can tell a subagent's call from its parent's. So it leaves a ticket for each call that it lets pass, and the
 //! server refuses a call without one. That also covers a window whose hooks do not run.
 
-use messaging_ipc::why::WhyRefusal;
+use messaging_ipc::methods::why::WhyRefusal;
 use serde_json::Value;
 
 use crate::approval;

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use messaging_client::blocking::Blocking;
-use messaging_ipc::current::call::WindowLines;
-use messaging_ipc::window::AgentWindow;
+use messaging_ipc::call::WindowLines;
+use messaging_ipc::methods::window::AgentWindow;
 use messaging_runtime::{files, program};
 
 use crate::session_file::LoadedSessionFile;
@@ -20,7 +20,7 @@ use crate::table::Harness;
 pub(crate) const FALLBACK: &str =
     "Messaging: to see what waits for you, run `messaging status` in a terminal.";
 
-/// Takes the lines that are due. An older daemon has none.
+/// Takes the lines that are due.
 pub(crate) fn take(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> Vec<String> {
     let window = AgentWindow::new(session_file.record.key.clone());
     daemon.call::<WindowLines>(&window).map(|taken| taken.lines).unwrap_or_default()

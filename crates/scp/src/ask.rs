@@ -2,9 +2,8 @@
 
 use messaging_core::code::Code;
 use messaging_core::stage::Stage;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::inbox::ReadItem;
-use messaging_ipc::results::inbox::ItemRead;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::{StageAt, WorkState};
 use messaging_runtime::clock::wall;

@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use serde::{Deserialize, Serialize};
 
 use crate::broker::ScpBroker;

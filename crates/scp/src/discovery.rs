@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::peek::SetNote;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::WorkState;
 use messaging_runtime::clock::wall;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use messaging_core::output;
-use messaging_ipc::params::worker::PROMPT_BYTES;
+use messaging_ipc::methods::worker::PROMPT_BYTES;
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};
 

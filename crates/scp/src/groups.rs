@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 
 use messaging_core::ids::{GroupName, SessionName};
-use messaging_ipc::current::call as ipc;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::group::{ChangeGroup, GROUPS_PER_AGENT, GroupAction, Resolve};
 use messaging_ipc::scalars::{Broadcast, List};
 use serde::{Deserialize, Serialize};
 

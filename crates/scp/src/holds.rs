@@ -4,10 +4,10 @@
 use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::Flag;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::latest::{self, HeldAsk, RequestView};
-use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::params::inbox::{GetItem, OneSent};
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, GetRequest};
+use messaging_ipc::methods::inbox::{GetItem, OneSent};
+use messaging_ipc::shapes::{HeldAsk, RequestView};
 use serde::{Deserialize, Serialize};
 
 use crate::address::ScpAddress;
@@ -54,7 +54,7 @@ impl ScpHeldMessage {
             created_at: ScpTimestamp(held.held_at),
             expires_at: ScpTimestamp(held.exp),
             categories: held.flags.clone(),
-            source: if held.reasons().judge.is_some() { "model" } else { "prefilter" },
+            source: if held.hold.judge.is_some() { "model" } else { "prefilter" },
             reason: held.reason.clone().unwrap_or_else(|| "the sender needs your approval".into()),
             boundary: side_of(to),
             bytes: held.preview.as_untrusted().len(),
@@ -84,10 +84,9 @@ fn side_of(to: &ScpAddress) -> &'static str {
     if to.is_local() { "ingress" } else { "egress" }
 }
 
-/// Returns the recipient of a message that this device both sent and holds. An older daemon has none.
+/// Returns the recipient of a message that this device both sent and holds.
 async fn fetch_own_holds_recipient(broker: &ScpBroker, id: Ulid) -> Option<ScpAddress> {
-    let state =
-        broker.call::<messaging_ipc::current::call::OutboxStatus>(&OneSent { id }).await.ok()?;
+    let state = broker.call::<messaging_ipc::call::OutboxStatus>(&OneSent { id }).await.ok()?;
     let to = Address::parse(state.held_for?.as_str()).ok()?;
     Some(broker.daemon_link().ok()?.device.address(to.person, to.label?, to.session))
 }
@@ -120,9 +119,8 @@ async fn answer(
     answer: Answer,
     is_redacted: bool,
 ) -> ScpResult<()> {
-    let mut params = latest::AnswerRequest::from(AnswerRequest { id, answer, all: false });
-    params.redacted = is_redacted;
-    let answered = broker.call::<messaging_ipc::current::call::RequestAnswer>(&params).await?;
+    let params = AnswerRequest { redacted: is_redacted, ..AnswerRequest::new(id, answer) };
+    let answered = broker.call::<messaging_ipc::call::RequestAnswer>(&params).await?;
 
     broker.audit(
         &ScpAuditEntry::new(
@@ -173,7 +171,7 @@ pub(crate) async fn show(
 ) -> ScpResult<ScpHeldMessage> {
     let (held, to) = find(broker, &id).await?;
     let hold = ScpHeldMessage::of(broker, held, &to)?;
-    let body = broker.call::<ipc::RequestGet>(&GetRequest { id: hold.id }).await?.released.text;
+    let body = broker.call::<ipc::RequestGet>(&GetRequest { id: hold.id }).await?.text;
     Ok(ScpHeldMessage { body: Some(body), ..hold })
 }
 

@@ -2,9 +2,9 @@
 
 use messaging_core::ids::Ulid;
 use messaging_core::json::utf16_cut;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::inbox::{self, AckStage, GetItem};
-use messaging_ipc::params::task;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::inbox::{self, AckStage, GetItem};
+use messaging_ipc::methods::task;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::{A2aObject, Content};
 use messaging_runtime::clock::wall;

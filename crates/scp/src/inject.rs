@@ -4,7 +4,7 @@
 use std::rc::{Rc, Weak};
 
 use messaging_core::time::Ms;
-use messaging_ipc::params::inbox::AckStage;
+use messaging_ipc::methods::inbox::AckStage;
 use messaging_ipc::scalars::True;
 use messaging_ipc::shapes::Kinship;
 use messaging_runtime::clock::wall;

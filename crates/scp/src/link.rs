@@ -10,11 +10,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_harness::session_file::SessionFileRecord;
 use messaging_harness::session_file::worker::WorkerSessionFile;
-use messaging_ipc::current::call as ipc;
+use messaging_ipc::call as ipc;
 use messaging_ipc::event::Event;
-use messaging_ipc::latest;
-use messaging_ipc::params::inbox::ListItems;
-use messaging_ipc::params::session::{HostLocation, ProcessRef, ProxiedClient, Register};
+use messaging_ipc::methods::inbox::ListItems;
+use messaging_ipc::methods::session::{HostLocation, ProcessRef, ProxiedClient, Register};
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, SessionTier};
@@ -72,7 +71,6 @@ async fn establish_link(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()>
     let identity = client
         .call::<ipc::DaemonStatus>(&Nothing {})
         .await?
-        .released
         .identity
         .ok_or_else(ScpError::unavailable)?;
     let mailbox = (broker.options.mailbox)().ok_or_else(ScpError::unavailable)?;
@@ -135,7 +133,7 @@ pub(crate) async fn register(broker: &ScpBroker, id: &str) -> ScpResult<ScpParti
 async fn send_registration(broker: &ScpBroker, row: &ScpParticipant) -> ScpResult<SessionName> {
     let link = broker.daemon_link()?;
     let client = describe_client(broker, row);
-    let mut params = latest::Register::from(build_registration(broker, row)?);
+    let mut params = build_registration(broker, row)?;
     params.proxied = (!row.is_human()).then_some(client);
 
     let registered = match link.client.call::<ipc::SessionRegister>(&params).await {
@@ -168,8 +166,8 @@ pub(crate) async fn report_changed_processes(broker: &ScpBroker) -> ScpResult<()
 /// Spec: §8.2 "Sessions"
 fn describe_client(broker: &ScpBroker, row: &ScpParticipant) -> ProxiedClient {
     let to_ref = |ProcessIdentity { pid, start }| ProcessRef { pid, start };
-    let mut client = ProxiedClient::default();
-    client.started_by = row.started_by.map(to_ref);
+    let mut client =
+        ProxiedClient { started_by: row.started_by.map(to_ref), ..ProxiedClient::default() };
 
     if let Some(process) = crate::origin::process_of(broker, row)
         && !row.is_subagent()

@@ -2,8 +2,8 @@
 
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_harness::session_file;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::session::{CheckCaller, ProcessRef};
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 

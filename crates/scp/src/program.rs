@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use messaging_client::Place;
 use messaging_core::code::Code;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::methods::session::Register;
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;

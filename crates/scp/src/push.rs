@@ -2,8 +2,8 @@
 //! their messages and shows them.
 
 use messaging_core::time::Ms;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::session::Update;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::session::Update;
 use messaging_ipc::scalars::{Nullable, True};
 use messaging_runtime::clock::wall;
 use serde::{Deserialize, Serialize};

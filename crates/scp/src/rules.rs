@@ -14,8 +14,8 @@ mod view;
 pub(crate) mod widening;
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::scope::Allow;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::scope::Allow;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::WorkerScope;
 use serde::Deserialize;

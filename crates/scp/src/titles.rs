@@ -1,7 +1,7 @@
 //! Titles: those that are given, and those that hooks infer while none was given.
 
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::peek::SetNote;
 use messaging_ipc::scalars::{Nullable, Str};
 use serde::{Deserialize, Serialize};
 

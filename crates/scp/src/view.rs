@@ -6,11 +6,10 @@ use std::rc::Rc;
 use messaging_core::ids::{GroupName, SessionName};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::latest::ListAgents;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::people::{AgentView, ListAgents};
+use messaging_ipc::methods::scope::AgentScope;
 use messaging_ipc::params::{KeyOnly, Nothing};
-use messaging_ipc::results::people::AgentView;
-use messaging_ipc::results::scope::AgentScope;
 use messaging_ipc::shapes::{AgentStatus, DirectoryEntry, WorkState};
 use serde::{Deserialize, Serialize};
 
@@ -141,7 +140,7 @@ impl ScpDaemonSessions {
     async fn fetch(broker: &ScpBroker) -> ScpResult<Self> {
         let (agents, scopes) =
             tokio::try_join!(broker.call::<ipc::AgentsList>(&ListAgents::ALL), scopes(broker))?;
-        Ok(Self { agents: agents.agents.into_iter().map(|agent| agent.released).collect(), scopes })
+        Ok(Self { agents: agents.agents, scopes })
     }
 
     fn agent(&self, name: &SessionName) -> Option<&AgentView> {

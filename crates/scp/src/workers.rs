@@ -5,8 +5,8 @@ use std::rc::Rc;
 
 use messaging_core::output::{self, OUTPUT_BYTES, STDERR_BYTES};
 use messaging_core::time::Ms;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::worker::{End, External, Report, Spawn, Start, Watch};
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::worker::{End, External, Report, Spawn, Start, Watch};
 use messaging_ipc::scalars::{List, SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Kinship, WorkState, WorkerScope};
 use messaging_runtime::ancestry::ProcessIdentity;
@@ -78,7 +78,7 @@ pub(crate) async fn spawn(
     broker.prompts.borrow_mut().remove(&grant.id);
 
     supervise(broker, row, grant.id.clone());
-    broker.call::<ipc::WorkerStart>(&Start { keeper_key }.into()).await?;
+    broker.call::<ipc::WorkerStart>(&Start { keeper_key, continues: None }).await?;
     Ok(grant)
 }
 

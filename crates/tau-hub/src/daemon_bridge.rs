@@ -7,11 +7,12 @@ use std::time::Duration;
 use messaging_client::{Client, Events, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::current::call;
+use messaging_ipc::call;
 use messaging_ipc::event::Event;
-use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
-use messaging_ipc::params::session::{CONTACT_REQUEST_CONTEXT, RegisterGuest};
-use messaging_ipc::params::{KeyOnly, Nothing, msg};
+use messaging_ipc::methods::inbox::{Ack, AckStage, GetItem, ListItems};
+use messaging_ipc::methods::msg;
+use messaging_ipc::methods::session::{CONTACT_REQUEST_CONTEXT, RegisterGuest};
+use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::{Count, List, Metadata, Printable, SessionKey, Target};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, Part, REPLY_EXTENSION};
 use messaging_runtime::clock::wall;
@@ -175,7 +176,7 @@ impl TauDaemonBridge<'_> {
                 true
             }
             Code::UnknownSession => {
-                self.client.call::<call::SessionRegister>(&(hub.mailbox)()?.into()).await?;
+                self.client.call::<call::SessionRegister>(&(hub.mailbox)()?).await?;
                 false
             }
             // The person's mailbox is full.
@@ -204,7 +205,7 @@ impl TauDaemonBridge<'_> {
         mail: &TauMailDeliveryJob,
     ) -> Result<(Ulid, Option<Code>), TauHubError> {
         let key = self.ensure_guest_key(&mail.contact().cloned()).await?;
-        let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.released.identity;
+        let me = self.client.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
         let me =
             me.ok_or_else(|| TauHubError::new(Code::NoIdentity, "this device is in no team"))?;
         let (text, context) = match &mail.about {

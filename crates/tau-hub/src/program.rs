@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use messaging_client::Place;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::methods::session::Register;
 use messaging_runtime::lock::FileLockGuard;
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::StopSignal;

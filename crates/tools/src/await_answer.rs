@@ -7,10 +7,9 @@ use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call::{ContactsList, InboxList, ItemRead, OutboxStatus};
+use messaging_ipc::call::{ContactsList, InboxList, ItemRead, OutboxStatus};
+use messaging_ipc::methods::inbox::{ItemRead as Item, ListItems, OneSent, ReadItem};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::inbox::{ListItems, OneSent, ReadItem};
-use messaging_ipc::results::inbox::ItemRead as Item;
 use messaging_ipc::scalars::{Count, Printable};
 use messaging_ipc::shapes::{Expect, InboxItem, SendResult, TaskRole};
 

@@ -9,10 +9,9 @@ use messaging_core::ids::PersonId;
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_core::random::Random;
 use messaging_core::search::fold;
-use messaging_ipc::current::call::{ContactsList, DaemonStatus};
+use messaging_ipc::call::{ContactsList, DaemonStatus};
+use messaging_ipc::methods::people::{Contacts, FoundContacts};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::results::people::FoundContacts;
-use messaging_ipc::results::session::Contacts;
 use messaging_ipc::scalars::{Room as Chat, Str};
 use messaging_ipc::shapes::{
     Ask, ConversationView, DirectoryEntry, Expect, OrgTie, Person, Reach, ReachSource, RealmKind,

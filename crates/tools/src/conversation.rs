@@ -10,10 +10,9 @@ use messaging_core::ids::{Address, Ulid};
 use messaging_core::peer_text::{FenceKind, PeerText};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call::{ConvRead, SentList};
-use messaging_ipc::latest::{self, ChatPage, ConvPage};
-use messaging_ipc::params::conv::{PageCursor, Read as ReadParams};
-use messaging_ipc::params::inbox::ListSent;
+use messaging_ipc::call::{ConvRead, SentList};
+use messaging_ipc::methods::conv::{ChatPage, ConvPage, PageCursor, Read as ReadParams};
+use messaging_ipc::methods::inbox::ListSent;
 use messaging_ipc::scalars::{Conversation, Count, Room as Chat};
 use messaging_ipc::shapes::{ChatLine, ConvEntry, Direction, EntryCursor};
 
@@ -118,10 +117,12 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             before: before.map(|position| PageCursor::Line(position.seq)),
             after: after_seq.map(PageCursor::Line),
             limit: Some(Count::clamped(args.limit.unwrap_or_default().value())),
+            copies: false,
+            from_unread: false,
+            by_time: false,
         };
         // Polling with `after` follows the order of arrival, so that it finds a late message too.
-        let mut params = latest::Read::from(params);
-        params.by_time = after.is_none();
+        let params = ReadParams { by_time: after.is_none(), ..params };
         let page = self.call_for_address::<ConvRead>(&params, place, args.thread.is_some()).await?;
         let ConvPage::Lines(ChatPage { mut lines, more, omitted_copies, .. }) = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
@@ -142,7 +143,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let mut resume_position = None;
         let mut all_fit = true;
         let forward = after.is_some();
-        let ordered_lines: Box<dyn Iterator<Item = &latest::ChatLine> + Send> =
+        let ordered_lines: Box<dyn Iterator<Item = &ChatLine> + Send> =
             if forward { Box::new(lines.iter()) } else { Box::new(lines.iter().rev()) };
         for line in ordered_lines {
             let start_offset = match after {
@@ -195,7 +196,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     /// is truncated only if it is the first in the tool's answer.
     fn render_line(
         &self,
-        line: &latest::ChatLine,
+        line: &ChatLine,
         start: usize,
         budget: &mut OutputBudget,
         may_cut: bool,
@@ -227,7 +228,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         Some((output, next_offset))
     }
 
-    fn render_line_header(&self, line: &latest::ChatLine) -> ChatLineHeader {
+    fn render_line_header(&self, line: &ChatLine) -> ChatLineHeader {
         let fence_name = |name| self.fence_text(name, line.person.as_str(), FenceKind::Name);
         let agent = line.agent.as_ref().map(|name| fence_name(name.as_str()));
         let files = line.files.iter().enumerate().map(|(index, file)| ChatFile {
@@ -253,7 +254,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     }
 
     /// Renders a search hit: the start of the chat message, and its conversation.
-    pub(crate) fn render_search_hit(&self, line: &latest::ChatLine) -> SearchHit {
+    pub(crate) fn render_search_hit(&self, line: &ChatLine) -> SearchHit {
         let conversation = match &line.conversation {
             Chat::Dm(person) => format!("person:{person}"),
             Chat::Channel(name) => format!("channel:{name}"),
@@ -292,8 +293,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             before: parse_cursor("before", &args.before)?,
             after: parse_cursor("after", &args.after)?,
             limit: Some(Count::clamped(args.limit.unwrap_or_default().value())),
+            copies: false,
+            from_unread: false,
+            by_time: false,
         };
-        let page = self.call_for_address::<ConvRead>(&params.into(), place, false).await?;
+        let page = self.call_for_address::<ConvRead>(&params, place, false).await?;
         let ConvPage::Agent { conversation, entries, more } = page else {
             return Err(ToolError::new(Code::Internal, "the daemon returned an unexpected result"));
         };

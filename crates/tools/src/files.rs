@@ -8,11 +8,11 @@ use messaging_core::ids::Ulid;
 use messaging_core::limits::PARTS_PER_MESSAGE;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
-use messaging_ipc::current::call;
-use messaging_ipc::params::conv::OneLine;
-use messaging_ipc::params::inbox::GetItem;
-use messaging_ipc::params::msg::FileRoute;
-use messaging_ipc::params::task::Get;
+use messaging_ipc::call;
+use messaging_ipc::methods::conv::OneLine;
+use messaging_ipc::methods::inbox::GetItem;
+use messaging_ipc::methods::msg::FileRoute;
+use messaging_ipc::methods::task::Get;
 use messaging_ipc::scalars::{List, Room, Target};
 use messaging_ipc::shapes::{A2aObject, Part, TaskRole};
 
@@ -159,7 +159,8 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             found => return found.map(|task| (task.results(), task.peer.person.to_string())),
         }
-        let line = self.call_daemon::<call::ConvLine>(&OneLine { id }.into()).await?;
+        let line =
+            self.call_daemon::<call::ConvLine>(&OneLine { id, copies: false }).await?;
         self.check_access(&match line.conversation.clone() {
             Room::Dm(person) => ResolvedToolAddress::Person(person),
             Room::Channel(name) => ResolvedToolAddress::Channel(name),

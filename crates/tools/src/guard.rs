@@ -8,13 +8,13 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId, Ulid};
 use messaging_core::{jcs, json};
-use messaging_ipc::current::call::{self, Call};
-use messaging_ipc::methods::Method;
-use messaging_ipc::params::inbox::{GetItem, ListItems, ReadItem};
-use messaging_ipc::params::task::{Get, ListTasks};
-use messaging_ipc::params::{Nothing, msg, task};
-use messaging_ipc::results::inbox::{InboxEntry, InboxPage, ItemRead};
-use messaging_ipc::results::task::{OneTask, TaskPage};
+use messaging_ipc::call::{self, Call};
+use messaging_ipc::methods::inbox::{
+    GetItem, InboxEntry, InboxPage, ItemRead, ListItems, ReadItem,
+};
+use messaging_ipc::methods::task::{self, Get, ListTasks, OneTask, TaskPage};
+use messaging_ipc::methods::{Method, msg};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Conversation, Count, SessionKey, Str, Target};
 use messaging_ipc::shapes::{Content, EntryCursor, InboxItem, Part, TaskOrMessage, TaskRole};
 use serde::Serialize;
@@ -109,7 +109,7 @@ impl<L: AgentLink> AgentLink for GuardedAgentLink<'_, L> {
                     .await?;
             }
             Method::ConvRead => {
-                match decode::<messaging_ipc::latest::Read>(&params)?.conversation {
+                match decode::<messaging_ipc::methods::conv::Read>(&params)?.conversation {
                     Conversation::Agent { person, .. } => self.check_sender(&person)?,
                     Conversation::Room(_) => return Err(guarded_turn_error()),
                 }

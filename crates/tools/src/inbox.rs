@@ -7,8 +7,8 @@ use messaging_core::peer_text::{AFTER_STEER, FenceKind, fence_with};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{b64, json as wire};
-use messaging_ipc::current::call::{InboxAck, InboxList};
-use messaging_ipc::params::inbox::{Ack, AckStage, ListItems};
+use messaging_ipc::call::{InboxAck, InboxList};
+use messaging_ipc::methods::inbox::{Ack, AckStage, ListItems};
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage};
 

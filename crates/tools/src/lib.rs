@@ -51,7 +51,7 @@ use messaging_core::ids::{ChannelName, PersonId, SessionName, Ulid};
 use messaging_core::random::Random;
 use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
-use messaging_ipc::current::call::Call;
+use messaging_ipc::call::Call;
 use messaging_ipc::error::Reason;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -8,7 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_ipc::methods::Method;
-use messaging_ipc::params::worker::PROMPT_BYTES;
+use messaging_ipc::methods::worker::PROMPT_BYTES;
 use messaging_ipc::scalars::{Printable, SessionKey, Str};
 use messaging_ipc::shapes::{A2aObject, Worker, WorkerScope};
 use serde::Deserialize;

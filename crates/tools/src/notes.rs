@@ -5,8 +5,8 @@ use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, SessionAddress};
 use messaging_core::stage::Stage;
 use messaging_ipc::error::{RETRY_REJECTED, RETRY_UNDECRYPTED};
-use messaging_ipc::latest::{Delay, OutboxState};
-use messaging_ipc::shapes::{Approved, Expect, SendResult, Waiting};
+use messaging_ipc::methods::inbox::OutboxState;
+use messaging_ipc::shapes::{Approved, Delay, Expect, SendResult, Waiting};
 
 use crate::error::remedy;
 

@@ -5,9 +5,8 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, PersonId};
 use messaging_core::random::Random;
-use messaging_ipc::current::call::ContactsFind;
-use messaging_ipc::params::people::{FindContacts, PeopleQuery};
-use messaging_ipc::results::people::FoundContacts;
+use messaging_ipc::call::ContactsFind;
+use messaging_ipc::methods::people::{FindContacts, FoundContacts, PeopleQuery};
 use messaging_ipc::scalars::{Count, Email, Str};
 use messaging_ipc::shapes::Person;
 

@@ -7,10 +7,9 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{FenceKind, neutral};
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::current::call::{InboxGet, ItemRead, OutboxStatus, TaskGet};
-use messaging_ipc::params::inbox::{GetItem, OneSent, ReadItem};
-use messaging_ipc::params::task::Get;
-use messaging_ipc::results::inbox::{InboxEntry, ItemRead as Item};
+use messaging_ipc::call::{InboxGet, ItemRead, OutboxStatus, TaskGet};
+use messaging_ipc::methods::inbox::{GetItem, InboxEntry, ItemRead as Item, OneSent, ReadItem};
+use messaging_ipc::methods::task::Get;
 use messaging_ipc::shapes::{A2aObject, ConsentClass, Content, InboxStage, TaskRole};
 use serde::{Deserialize, Serialize};
 

@@ -7,8 +7,8 @@ use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call::InboxGet;
-use messaging_ipc::params::inbox::GetItem;
+use messaging_ipc::call::InboxGet;
+use messaging_ipc::methods::inbox::GetItem;
 use messaging_ipc::shapes::{
     A2aObject, ConsentClass, TaskDelivery, TaskListItem, TaskRecord, TaskRole,
 };

@@ -4,10 +4,9 @@
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
 use messaging_core::random::Random;
-use messaging_ipc::current::call::{InboxGet, InboxList, TaskList};
-use messaging_ipc::params::inbox::{GetItem, ListItems};
-use messaging_ipc::params::task::ListTasks;
-use messaging_ipc::results::task::TaskPage;
+use messaging_ipc::call::{InboxGet, InboxList, TaskList};
+use messaging_ipc::methods::inbox::{GetItem, ListItems};
+use messaging_ipc::methods::task::{ListTasks, TaskPage};
 use messaging_ipc::scalars::{Count, SessionKey, Str};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, InboxStage, TaskRole};
 

@@ -3,10 +3,10 @@
 
 use messaging_core::code::Code;
 use messaging_core::random::Random;
-use messaging_ipc::current::call::Search as Find;
-use messaging_ipc::latest::ChatLine;
-use messaging_ipc::params::conv::Search as FindParams;
+use messaging_ipc::call::Search as Find;
+use messaging_ipc::methods::conv::Search as FindParams;
 use messaging_ipc::scalars::{Count, Room as Chat};
+use messaging_ipc::shapes::ChatLine;
 
 use crate::AgentTools;
 use crate::address::ResolvedToolAddress;
@@ -65,10 +65,11 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 query: args.query.clone(),
                 conversation,
                 limit: Count::clamped(args.limit.value()),
+                copies: false,
             };
             let search_result = match search_targets.get(at) {
-                Some(place) => self.call_for_address::<Find>(&params.into(), place, false).await?,
-                None => self.call_daemon::<Find>(&params.into()).await?,
+                Some(place) => self.call_for_address::<Find>(&params, place, false).await?,
+                None => self.call_daemon::<Find>(&params).await?,
             };
             has_more |= search_result.more;
             omits_copies |= search_result.omits_copies;

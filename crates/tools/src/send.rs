@@ -11,11 +11,11 @@ use messaging_core::ids::{Address, Reference, SessionName, Ulid};
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
 use messaging_core::{b64, jcs};
-use messaging_ipc::current::call::{ContactsList, InboxGet, MsgSend, TaskGet};
+use messaging_ipc::call::{ContactsList, InboxGet, MsgSend, TaskGet};
+use messaging_ipc::methods::inbox::GetItem;
+use messaging_ipc::methods::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
+use messaging_ipc::methods::task::Get;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::inbox::GetItem;
-use messaging_ipc::params::msg::{ContactWish, FileRoute, OnBehalfOf, Send as SendParams};
-use messaging_ipc::params::task::Get;
 use messaging_ipc::scalars::{Metadata, Printable, Target};
 use messaging_ipc::shapes::{
     Part, REPLY_EXTENSION, SendResult, TaskOrMessage, TaskRecord, TaskRole,

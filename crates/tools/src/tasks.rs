@@ -8,17 +8,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, SessionAddress};
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call::{
-    ContactsList, TaskCancel as Cancel, TaskList, TaskUpdate as Update,
+use messaging_ipc::call::{ContactsList, TaskCancel as Cancel, TaskList, TaskUpdate as Update};
+use messaging_ipc::methods::task::{
+    ArtifactParam, Cancel as CancelParams, ListTasks, OneTask, Update as UpdateParams,
 };
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::task::{
-    ArtifactParam, Cancel as CancelParams, ListTasks, Update as UpdateParams,
-};
-use messaging_ipc::results::task::OneTask;
 use messaging_ipc::scalars::Count;
-use messaging_ipc::shapes::Waiting;
-use messaging_ipc::shapes::{Part, TaskRole};
+use messaging_ipc::shapes::{Part, TaskRole, Waiting};
 use serde_json::Value;
 
 use crate::address::ResolvedToolAddress;
@@ -150,7 +146,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 let name =
                     name.map_err(|_| ToolError::invalid_field("artifact.name", "too long"))?;
                 let parts;
-                let route = messaging_ipc::params::msg::FileRoute {
+                let route = messaging_ipc::methods::msg::FileRoute {
                     task_id: Some(task_id),
                     ..Default::default()
                 };

@@ -8,14 +8,14 @@ use messaging_core::ids::SessionName;
 use messaging_core::output::tail;
 use messaging_core::peer_text::{FenceKind, PeerText, neutral};
 use messaging_core::random::Random;
-use messaging_ipc::current::call::{
+use messaging_ipc::call::{
     ActivityList, AgentsPeek, NewsAck, SessionNote, WorkerList, WorkerObserved, WorkerStop,
     WorkerWait,
 };
+use messaging_ipc::methods::news::AckNews;
+use messaging_ipc::methods::peek::{Peek, SetNote};
+use messaging_ipc::methods::worker::{GetObserved, ListWorkers, StopWorkers, WaitForWorkers};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::peek::{Peek, SetNote};
-use messaging_ipc::params::worker::{GetObserved, ListWorkers, StopWorkers, WaitForWorkers};
 use messaging_ipc::scalars::{Count, List, Str};
 use messaging_ipc::shapes::{Activity, ActivityState, WorkState, Worker};
 use serde::Deserialize;
@@ -169,7 +169,6 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
     /// Lists the calls that wait for the person's approval, by worker.
     async fn pending_approvals(&self, session: &ToolSession) -> BTreeMap<SessionName, Activity> {
-        // An older daemon reports no activities.
         let listed = self.call_daemon::<ActivityList>(&KeyOnly { key: session.key.clone() }).await;
         let mut prompts = listed.map(|listed| listed.activities).unwrap_or_default();
         prompts.retain(|_, activity| activity.state == ActivityState::Approval);

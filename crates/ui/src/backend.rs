@@ -18,11 +18,11 @@ use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::{b64, random};
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::{Answer, AnswerRequest, GetRequest};
-use messaging_ipc::params::notice::AckNotices;
-use messaging_ipc::params::people::OneMessage;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, GetRequest};
+use messaging_ipc::methods::notice::AckNotices;
+use messaging_ipc::methods::people::OneMessage;
+use messaging_ipc::methods::session::Register;
 use messaging_ipc::scalars::{List, SessionKey, Str};
 use messaging_ipc::shapes::{A2aObject, Part};
 use messaging_runtime::entropy::SystemRandom;
@@ -241,7 +241,7 @@ impl TuiActionRunner {
     ) -> Result<TuiBackendUpdate, ActionError> {
         let outcome = match act {
             &UserAction::Preview(id, answer) => {
-                let params = AnswerRequest { id, answer, all: false };
+                let params = AnswerRequest::new(id, answer);
                 let preview = client.call::<call::RequestAnswerPreview>(&params).await?;
                 let question = wording::complete_answer_preview(answer, &preview);
                 return Ok(TuiBackendUpdate::Ask(
@@ -387,9 +387,10 @@ impl TuiActionRunner {
             }
             AttachmentSource::Line(id) => Some(
                 client
-                    .call::<call::ConvLine>(
-                        &messaging_ipc::params::conv::OneLine { id }.with_copies(),
-                    )
+                    .call::<call::ConvLine>(&messaging_ipc::methods::conv::OneLine {
+                        id,
+                        copies: true,
+                    })
                     .await?
                     .attachments(),
             ),

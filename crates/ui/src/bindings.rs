@@ -9,7 +9,7 @@ use messaging_actions::content::{ContentRequest, ConversationRef, LoadedContent}
 use messaging_actions::detail::DetailChoice;
 use messaging_actions::overview::{DeviceOverview, MAILBOX, thread_of};
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::shapes::ConvEntry;
 use messaging_tau::Address;
 use messaging_tau_hub::contact_actions::accept_sentence;

@@ -9,7 +9,7 @@ use messaging_actions::feed::OverviewFeed;
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::workers;
 use messaging_client::Place;
-use messaging_ipc::params::session::Register;
+use messaging_ipc::methods::session::Register;
 use messaging_ipc::shapes::A2aObject;
 use messaging_runtime::clock::SystemClock;
 use ratatui::Terminal;

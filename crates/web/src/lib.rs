@@ -23,9 +23,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use messaging_client::{Client, ClientError, Place, Socket};
-use messaging_ipc::current::call;
-use messaging_ipc::params::session::Register;
-use messaging_ipc::params::web::ReportServer;
+use messaging_ipc::call;
+use messaging_ipc::methods::session::Register;
+use messaging_ipc::methods::web::ReportServer;
 use messaging_ipc::scalars::Str;
 use messaging_runtime::local;
 use tokio::net::TcpListener;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use messaging_core::{b64, random, url};
 use messaging_egress::{EgressRequest, EgressResponse, TlsTrustStore};
-use messaging_ipc::params::web::Subscription;
+use messaging_ipc::methods::web::Subscription;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::network::NetworkVariables;
 use messaging_runtime::{clock, files};

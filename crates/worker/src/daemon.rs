@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
 use messaging_core::code::Code;
-use messaging_ipc::current::call::Call;
-use messaging_ipc::hello::Mismatch;
+use messaging_ipc::call::Call;
 use messaging_runtime::files::is_gone;
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +48,7 @@ impl DaemonLocation {
         params: &C::Params,
         within: Duration,
     ) -> Result<C::Result, ClientError> {
-        let (mut connection, _) =
+        let mut connection =
             Blocking::connect_to_any_version(&self.place(), Socket::Agent, Instant::now() + CALL)?;
         connection.set_deadline(Instant::now() + within);
         connection.call::<C>(params)
@@ -63,11 +62,8 @@ impl DaemonLocation {
         patience: Duration,
     ) -> Result<C::Result, ClientError> {
         let deadline = Instant::now() + patience;
-        let is_transient = |error: &ClientError| match error {
-            // A daemon of that release lacks the method, so retrying is pointless.
-            ClientError::Mismatch(Mismatch::Release { .. }) => false,
-            _ => [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal]
-                .contains(&error.code()),
+        let is_transient = |error: &ClientError| {
+            [Code::DaemonUnavailable, Code::DaemonMismatch, Code::Internal].contains(&error.code())
         };
         loop {
             match self.call::<C>(params, CALL) {

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitCode, Stdio};
 
 use messaging_core::code::Code;
-use messaging_ipc::current::call::WorkerStart;
-use messaging_ipc::latest::Start;
+use messaging_ipc::call::WorkerStart;
+use messaging_ipc::methods::worker::Start;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::lock::FileLockGuard;
 use messaging_runtime::{group, program};

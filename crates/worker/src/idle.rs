@@ -11,9 +11,8 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::code::Code;
 use messaging_harness::session_file;
-use messaging_ipc::current::call::WorkerRest;
-use messaging_ipc::params::worker::{Rest, Spawn};
-use messaging_ipc::results::worker::Rested;
+use messaging_ipc::call::WorkerRest;
+use messaging_ipc::methods::worker::{Rest, Rested, Spawn};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::Worker;
 use messaging_runtime::entropy::SystemRandom;
@@ -84,8 +83,9 @@ fn call_rest(
     mut rest: Rest,
     until: Instant,
 ) -> Result<Rested, ClientError> {
-    let connect_result = Blocking::connect(&daemon.place(), Socket::Agent, Instant::now() + CALL)
-        .and_then(|mut connection| connection.call::<WorkerRest>(&rest).map(|_| connection));
+    let connect_result =
+        Blocking::connect_to_any_version(&daemon.place(), Socket::Agent, Instant::now() + CALL)
+            .and_then(|mut connection| connection.call::<WorkerRest>(&rest).map(|_| connection));
     // The last keeper reports its result after this line. Later lines have no reader.
     let _ = writeln!(io::stdout());
 

@@ -16,9 +16,8 @@ use messaging_core::code::Code;
 use messaging_core::output::{OUTPUT_BYTES, RESULT_BYTES, STDERR_BYTES};
 use messaging_harness::transcript::log::{WorkerLogWriter, WorkerOutputStream};
 use messaging_harness::transcript::{self, WorkerTranscript, lock};
-use messaging_ipc::current::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
-use messaging_ipc::params::worker::{End, Finish, Report, Watch};
-use messaging_ipc::results::worker::Spawned;
+use messaging_ipc::call::{WorkerFinish, WorkerReport, WorkerSpawn, WorkerWatch};
+use messaging_ipc::methods::worker::{End, Finish, Report, Spawned, Watch};
 use messaging_ipc::scalars::{SessionKey, Str};
 use messaging_ipc::shapes::{EndReason, Worker};
 use messaging_runtime::group::{self, GRACE, ProcessGroup};
@@ -530,15 +529,7 @@ impl WorkerKeeper {
     fn deliver_result(&self, reason: EndReason, exit: WorkerExitStatus) -> ExitCode {
         let stored = self.build_finish(reason, exit).and_then(|finish| {
             self.prepare_next_run(&finish);
-            match self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY) {
-                Ok(_) => Some(()),
-                // An older daemon lacks the method.
-                Err(_) => self
-                    .daemon
-                    .call::<WorkerReport>(&self.build_report(Some(finish.end))?, CALL)
-                    .ok()
-                    .map(drop),
-            }
+            self.daemon.call_until_answered::<WorkerFinish>(&finish, DAY).ok().map(drop)
         });
         tracing::debug!(
             event = "keeper.ended",

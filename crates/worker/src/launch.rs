@@ -15,8 +15,7 @@ use messaging_harness::setup::hidden_home;
 use messaging_harness::table::WorkerLaunchContext;
 use messaging_harness::table::sibling_worktree::FolderTrustOverride;
 use messaging_harness::transcript::HarnessEventParser;
-use messaging_ipc::latest;
-use messaging_ipc::params::worker::Start;
+use messaging_ipc::methods::worker::Start;
 use messaging_ipc::shapes::{SessionTier, Worker};
 use messaging_runtime::group::ProcessGroup;
 use messaging_runtime::program;
@@ -166,8 +165,7 @@ pub(super) fn launch(
         Some(home) => command.env("MESSAGING_HOME", home).env_remove("MESSAGING_RUN"),
         None => command.env("MESSAGING_RUN", &daemon.run),
     };
-    let mut start = latest::Start::from(Start { keeper_key: spawn.keeper_key });
-    start.continues = plan.continues;
+    let start = Start { keeper_key: spawn.keeper_key, continues: plan.continues };
     let failure_file = is_piped.then(|| NamedTempFile::new_in(&folder)).transpose()?;
     let failure_file = failure_file.map(NamedTempFile::into_temp_path);
     let gate_input = WorkerGateInput {

@@ -15,7 +15,7 @@ use messaging_core::json::utf16_cut;
 use messaging_core::output;
 use messaging_core::peer_text::PeerText;
 use messaging_harness::folder;
-use messaging_ipc::params::worker::Finish;
+use messaging_ipc::methods::worker::Finish;
 use messaging_ipc::shapes::{Observed, Worker, WorkerResult, WorkerState};
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::files::{self, IoResultExt as _};

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use messaging_core::peer_text::terminal_safe;
-use messaging_ipc::held::CONFIRM_TOOL;
+use messaging_ipc::methods::held::CONFIRM_TOOL;
 use messaging_tools::{ToolCallResult, ToolError};
 use rmcp::model::{MetaObject, RequestMetaObject, Tool, ToolAnnotations};
 use serde::Deserialize;

@@ -7,7 +7,7 @@
 
 use messaging_core::b64;
 use messaging_core::random;
-use messaging_ipc::held::HeldText;
+use messaging_ipc::methods::held::HeldText;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_tools::ToolCallResult;
 use rmcp::model::InputRequiredResult;

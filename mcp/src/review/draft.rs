@@ -4,8 +4,8 @@
 use messaging_draft::{DraftAgent, DraftEnvironment, DraftPlan, DraftQuestion};
 use messaging_harness::provider::{Variables, own_variables};
 use messaging_harness::session_file;
-use messaging_ipc::answer::AnswerText;
-use messaging_ipc::window::RequestForm;
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::window::RequestForm;
 use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_share::ShareHarness;
 use messaging_tools::link::AgentLink as _;

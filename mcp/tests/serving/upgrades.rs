@@ -18,7 +18,7 @@ fn upgrade(path: &Path, release: &str, marker: &Path) {
 /// Returns a daemon that reports version 9.9.9 once `newer` is set. After the program has been
 /// upgraded too, the daemon reports a matching version again. It disconnects when its version
 /// changes.
-fn upgrading(newer: &Arc<AtomicBool>, marker: &Path, protocol: u64) -> FakeDaemon {
+fn upgrading(newer: &Arc<AtomicBool>, marker: &Path) -> FakeDaemon {
     let said = Arc::clone(newer);
     let is_newer = Arc::clone(newer);
     let marker = marker.to_owned();
@@ -29,13 +29,12 @@ fn upgrading(newer: &Arc<AtomicBool>, marker: &Path, protocol: u64) -> FakeDaemo
             let mut hello = Hello::new(1, None);
             if !fits() {
                 hello.version = "9.9.9".to_owned();
-                hello.protocol = protocol;
             }
             hello.line()
         }
     };
     let script = move |method: &str, params: &Value| {
-        if is_newer.load(Ordering::SeqCst) && !fits() && protocol != 1 {
+        if is_newer.load(Ordering::SeqCst) && !fits() {
             Step::HangUp
         } else {
             answer(method, params)
@@ -51,7 +50,7 @@ fn server_upgrades_in_place_to_the_daemons_version_and_loses_no_request() {
     let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(false));
-    let daemon = upgrading(&newer, &marker, 2);
+    let daemon = upgrading(&newer, &marker);
     let mut command = program(daemon.home());
     let args: Vec<_> = command.get_args().map(ToOwned::to_owned).collect();
     command = Command::new(&path);
@@ -102,22 +101,13 @@ fn server_upgrades_in_place_to_the_daemons_version_and_loses_no_request() {
 }
 
 #[test]
-fn a_later_daemon_of_the_same_protocol_serves_calls() {
-    let folder = tempfile::tempdir().unwrap();
-    let daemon = upgrading(&Arc::new(AtomicBool::new(true)), &folder.path().join("upgraded"), 1);
-    let mut host = initialized(&mut program(daemon.home()));
-    assert_eq!(host.call("inbox", json!({}))["isError"], false);
-    assert_eq!(host.close(), Some(0));
-}
-
-#[test]
 fn version_mismatch_without_a_matching_program_gives_one_remedy() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("messaging-mcp");
     let marker = folder.path().join("upgraded");
     std::os::unix::fs::symlink(PROGRAM, &path).unwrap();
     let newer = Arc::new(AtomicBool::new(true));
-    let daemon = upgrading(&newer, &marker, 2);
+    let daemon = upgrading(&newer, &marker);
     let mut command = Command::new(&path);
     command.arg("--home").arg(daemon.home());
     let mut host = initialized(&mut command);

@@ -10,14 +10,12 @@ use messaging_core::bounded::List;
 use messaging_core::code::Code;
 use messaging_core::random::Random;
 use messaging_core::{jcs, json};
-use messaging_ipc::current::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
-use messaging_ipc::held::CONFIRM_TOOL;
-use messaging_ipc::latest;
-use messaging_ipc::params::activity::{
-    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Dialog, INPUT_BYTES,
+use messaging_ipc::call::{ActivityReport, ApprovalAsk, CollisionConfirm};
+use messaging_ipc::methods::activity::{
+    ActivityEvent, AskApproval, ConfirmCollisions, Confirmed, Decision, Dialog, INPUT_BYTES,
     MOST_WAIT_SECONDS, ReportActivity,
 };
-use messaging_ipc::results::activity::Decision;
+use messaging_ipc::methods::held::CONFIRM_TOOL;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::TmuxPane;
 use messaging_runtime::{ancestry, clock, files};
@@ -243,12 +241,12 @@ impl HookHandler<'_> {
         &self,
         session_file: &LoadedSessionFile,
         call: &ToolCall,
-    ) -> Option<latest::AskApproval> {
+    ) -> Option<AskApproval> {
         let folder = self.event.cwd.as_deref().map(files::destination).unwrap_or_default();
         let real_paths = real_paths(call, &folder);
         let is_fully_showable = real_paths.is_some() && is_showable(&call.input);
         let wait_ms = u64::from(self.harness.row().hooks.max_wait_seconds) * 1_000;
-        let mut approval_request = latest::AskApproval::from(AskApproval {
+        let approval_request = AskApproval {
             key: session_file.record.key.clone(),
             tool: call.tool.clone(),
             input: if is_fully_showable { call.input.clone() } else { Value::Null },
@@ -264,8 +262,8 @@ impl HookHandler<'_> {
             report_only: session_file.record.is_worker
                 && std::env::var_os(worker::NO_ASK).is_some(),
             unsandboxed: self.harness.row().hooks.allows_escape,
-        });
-        approval_request.real_paths = real_paths.unwrap_or_default();
+            real_paths: real_paths.unwrap_or_default(),
+        };
         Some(approval_request)
     }
 
@@ -303,20 +301,18 @@ impl HookHandler<'_> {
                 std::process::exit(0);
             });
         }
-        let latest::Decision { released, answers, .. } =
-            self.wait_for_decision(approval_request)?;
-        match released {
+        match self.wait_for_decision(approval_request)? {
             // No hook can accept this dialog, but a denial closes it.
-            Decision::Allow if call.tool.ends_with(CONFIRM_TOOL) => {
+            Decision::Allow { .. } if call.tool.ends_with(CONFIRM_TOOL) => {
                 Some(HookPermissionDecision::Deny { message: DECIDED_ELSEWHERE.to_owned() })
             }
-            Decision::Allow if self.event.names_call => {
+            Decision::Allow { .. } if self.event.names_call => {
                 Some(HookPermissionDecision::Allow { input: None })
             }
-            Decision::Allow if claude_code::has_plan_changed(call) => {
+            Decision::Allow { .. } if claude_code::has_plan_changed(call) => {
                 Some(HookPermissionDecision::Deny { message: PLAN_CHANGED.to_owned() })
             }
-            Decision::Allow => Some(HookPermissionDecision::Allow {
+            Decision::Allow { answers } => Some(HookPermissionDecision::Allow {
                 input: Some(claude_code::input_with_answers(call, answers)?),
             }),
             Decision::Deny { reason } => {
@@ -329,10 +325,9 @@ impl HookHandler<'_> {
     }
 
     /// Waits for the person's answer, and registers the prompt again if the daemon restarts.
-    fn wait_for_decision(&self, ask: latest::AskApproval) -> Option<latest::Decision> {
+    fn wait_for_decision(&self, ask: AskApproval) -> Option<Decision> {
         let until = Instant::now() + MOST_WAIT + CALLS;
-        let connect = || super::connect(self.place, Instant::now() + CALLS);
-        let mut daemon = connect()?;
+        let mut daemon = super::connect(self.place, Instant::now() + CALLS)?;
         loop {
             daemon.set_deadline(until);
             match daemon.call::<ApprovalAsk>(&ask) {
@@ -349,7 +344,7 @@ impl HookHandler<'_> {
             let retry_ticks = std::iter::repeat_with(|| std::thread::sleep(2 * TICK));
             daemon = retry_ticks
                 .take_while(|()| Instant::now() < reconnect_deadline)
-                .find_map(|()| connect())?;
+                .find_map(|()| super::reconnect(self.place, Instant::now() + CALLS))?;
         }
     }
 }

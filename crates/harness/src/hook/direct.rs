@@ -6,13 +6,12 @@ use std::time::{Duration, Instant};
 use messaging_client::Place;
 use messaging_client::blocking::Blocking;
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call::{SessionCleared, SessionRegister, SessionUnregister};
-use messaging_ipc::latest;
+use messaging_ipc::call::{SessionCleared, SessionRegister, SessionUnregister};
+use messaging_ipc::methods::session::Register;
+use messaging_ipc::methods::window::AgentWindow;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::session::Register;
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::SessionState;
-use messaging_ipc::window::AgentWindow;
 use messaging_runtime::entropy::SystemRandom;
 use serde_json::Value;
 
@@ -133,7 +132,7 @@ pub(crate) fn report_conversation(
         ..session_file.record.registration(SessionState::Idle)?
     };
     let mut daemon = super::connect(place, deadline)?;
-    facts.set_name(&daemon.call::<SessionRegister>(&registration.into()).ok()?.name);
+    facts.set_name(&daemon.call::<SessionRegister>(&registration).ok()?.name);
     Some(())
 }
 
@@ -146,7 +145,7 @@ pub(crate) fn claim_address(
     let deadline = Instant::now() + CALLS;
     let locked_state = LockedHookState::open_by(&session_file.shown, deadline)?;
     let state = session_state(locked_state.shown.turn.is_running());
-    let mut registration = latest::Register::from(session_file.record.registration(state)?);
+    let mut registration = session_file.record.registration(state)?;
     registration.opens = Some(Printable::parse(conversation).ok()?);
 
     let mut daemon = super::connect(place, deadline)?;
@@ -159,7 +158,7 @@ fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<
     daemon.set_deadline(Instant::now() + CALLS);
     let register_params =
         Register { hooks: Some(false), ..session_file.record.registration(SessionState::Idle)? };
-    daemon.call::<SessionRegister>(&register_params.clone().into()).ok()?;
+    daemon.call::<SessionRegister>(&register_params.clone()).ok()?;
 
     // The server's own session stays, for the next conversation.
     if session_file.record.beside.is_some() {
@@ -174,5 +173,5 @@ pub(crate) fn session_name(place: &Place, session_file: &LoadedSessionFile) -> O
     let register_params = session_file
         .record
         .registration(session_state(read_unlocked(&session_file.shown).turn.is_running()))?;
-    Some(daemon.call::<SessionRegister>(&register_params.into()).ok()?.name)
+    Some(daemon.call::<SessionRegister>(&register_params).ok()?.name)
 }

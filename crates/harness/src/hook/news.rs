@@ -3,9 +3,8 @@
 
 use messaging_core::b64;
 use messaging_core::random::{self, Random};
-use messaging_ipc::current::call::NewsList;
-use messaging_ipc::params::news::ListNews;
-use messaging_ipc::results::news::{NewsEntry, NewsPage};
+use messaging_ipc::call::NewsList;
+use messaging_ipc::methods::news::{ListNews, NewsEntry, NewsPage};
 use messaging_ipc::scalars::Count;
 
 use super::session::HookDaemonSession;

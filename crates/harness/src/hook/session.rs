@@ -4,14 +4,11 @@
 use messaging_client::blocking::Blocking;
 use messaging_core::bounded::List;
 use messaging_core::ids::Ulid;
-use messaging_ipc::current::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
-use messaging_ipc::latest;
-use messaging_ipc::params::inbox::GetItem;
-use messaging_ipc::params::news::AckNews;
-use messaging_ipc::params::worker::GetObserved;
-use messaging_ipc::results::news::NewsEntry;
-use messaging_ipc::results::news::SenderEmails;
-use messaging_ipc::results::session::Registered;
+use messaging_ipc::call::{InboxGet, NewsAck, SessionRegister, WorkerObserved};
+use messaging_ipc::methods::inbox::GetItem;
+use messaging_ipc::methods::news::{AckNews, NewsEntry, SenderEmails};
+use messaging_ipc::methods::session::{Register, Registered};
+use messaging_ipc::methods::worker::GetObserved;
 use messaging_ipc::scalars::SessionKey;
 
 use crate::note::HookNote;
@@ -32,7 +29,7 @@ impl<'a> HookDaemonSession<'a> {
     pub(super) fn open(
         mut daemon: Blocking,
         session_file: &'a LoadedSessionFile,
-        register: &latest::Register,
+        register: &Register,
     ) -> Option<Self> {
         let registered = daemon.call::<SessionRegister>(register).ok()?;
         Some(Self { daemon, session_file, registered, emails: SenderEmails::new() })

@@ -14,15 +14,11 @@ use messaging_core::random::Random;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call::{
-    ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews,
-};
+use messaging_ipc::call::{ActivityList, NewsEndTurn, SessionRegister, TaskGet, WorkerAwaitNews};
+use messaging_ipc::methods::news::{EndTurn, LAST_TEXT_UNITS, NewsEntry, NewsPage};
+use messaging_ipc::methods::task::Get;
+use messaging_ipc::methods::worker::{AwaitNews, WorkerNews};
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::params::news::{EndTurn, LAST_TEXT_UNITS};
-use messaging_ipc::params::task::Get;
-use messaging_ipc::params::worker::AwaitNews;
-use messaging_ipc::results::news::{NewsEntry, NewsPage};
-use messaging_ipc::results::worker::WorkerNews;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::{ActivityState, InboxItem, SessionState, TaskRole};
 
@@ -247,7 +243,7 @@ impl HookHandler<'_> {
                 }
                 let idle_registration =
                     self.registration(session.session_file, SessionState::Idle)?;
-                session.daemon.call::<SessionRegister>(&idle_registration.into()).ok()?;
+                session.daemon.call::<SessionRegister>(&idle_registration).ok()?;
                 page.mark
             }
         };
@@ -325,11 +321,11 @@ impl HookHandler<'_> {
         let mut last_answer_at = Instant::now();
         let mut last_reconnect_at = Instant::now();
         let connect = || {
-            let daemon = super::connect(self.place, Instant::now() + CALLS);
+            let daemon = super::reconnect(self.place, Instant::now() + CALLS);
             HookDaemonSession::open(
                 daemon?,
                 session_file,
-                &self.registration(session_file, SessionState::Busy)?.into(),
+                &self.registration(session_file, SessionState::Busy)?,
             )
         };
         // Skip the check for a worker: its hook is ended along with its other processes, and may be

@@ -7,11 +7,10 @@ use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Socket};
 use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
-use messaging_ipc::current::call::{NewsSettle, SessionTurn, SessionUpdate};
-use messaging_ipc::latest;
-use messaging_ipc::params::news::SettleNews;
-use messaging_ipc::params::peek::{PostTurn, TURN_UNITS};
-use messaging_ipc::params::session::Update;
+use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::methods::news::SettleNews;
+use messaging_ipc::methods::peek::{PostTurn, TURN_UNITS};
+use messaging_ipc::methods::session::Update;
 use messaging_ipc::scalars::{Nullable, Printable, Str};
 use messaging_ipc::shapes::TurnRole;
 use messaging_runtime::clock;
@@ -111,7 +110,7 @@ impl HookHandler<'_> {
             if hook_state.was_cleared {
                 hook_state.was_cleared = !direct::report_cleared(&mut daemon, session_file);
             }
-            let mut registration = latest::Register::from(self.registration(session_file, state)?);
+            let mut registration = self.registration(session_file, state)?;
             registration.forked =
                 matches!(event.kind, HookEventKind::Start { .. } | HookEventKind::Prompt(_))
                     && self.is_fork();

@@ -3,8 +3,8 @@
 
 use std::time::Instant;
 
-use messaging_ipc::current::call::WhyCheck;
-use messaging_ipc::why::{CheckWhy, WhyRefusal};
+use messaging_ipc::call::WhyCheck;
+use messaging_ipc::methods::why::{CheckWhy, WhyRefusal};
 use serde_json::Value;
 
 use super::{CALLS, CONNECT_TIMEOUT, HookHandler};

@@ -4,8 +4,8 @@
 use std::time::Instant;
 
 use messaging_client::blocking::Blocking;
-use messaging_ipc::current::call::FormConfirm;
-use messaging_ipc::window::AnswerForm;
+use messaging_ipc::call::FormConfirm;
+use messaging_ipc::methods::window::AnswerForm;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::{Value, json};
 

@@ -8,7 +8,7 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::{FenceKind, Lineage, fence, fence_with, neutral};
 use messaging_core::random::Random;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::methods::news::NewsEntry;
 use messaging_ipc::shapes::{
     Approved, EndReason, InboxItem, Kinship, TaskListItem, TaskOrMessage, TypedIn, WorkerResult,
 };

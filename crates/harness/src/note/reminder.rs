@@ -2,7 +2,7 @@
 //! Spec: §11 "After-tool delivery"
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::results::news::SenderEmails;
+use messaging_ipc::methods::news::SenderEmails;
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 
 use super::row::{address, consent_class_of};

@@ -9,7 +9,7 @@ use messaging_core::peer_text::{AFTER_STEER, FenceKind, Lineage, fence, fence_wi
 use messaging_core::prefilter;
 use messaging_core::random::Random;
 use messaging_core::task::TaskState;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::methods::news::NewsEntry;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{
     A2aObject, Approved, ChatLine, InboxItem, PeerRef, TaskListItem, TaskOrMessage, TaskRole,

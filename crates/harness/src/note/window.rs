@@ -4,8 +4,8 @@
 
 use messaging_core::consent::ConsentClass;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::held::HeldOutcome;
-use messaging_ipc::results::news::NewsEntry;
+use messaging_ipc::methods::held::HeldOutcome;
+use messaging_ipc::methods::news::NewsEntry;
 use messaging_ipc::shapes::{A2aObject, PeerRef, TaskOrMessage};
 
 use super::row::{address, consent_class_of, task_state};

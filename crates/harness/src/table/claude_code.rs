@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use messaging_core::{b64, random};
-use messaging_ipc::latest::Question;
-use messaging_ipc::window::LONG_FORM_SECONDS;
+use messaging_ipc::methods::window::LONG_FORM_SECONDS;
+use messaging_ipc::shapes::Question;
 use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;

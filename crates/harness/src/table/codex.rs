@@ -10,7 +10,7 @@ pub(crate) mod waiter;
 
 use std::path::PathBuf;
 
-use messaging_ipc::params::activity::Dialog;
+use messaging_ipc::methods::activity::Dialog;
 use serde_json::json;
 
 use super::sibling_worktree::SiblingWorktreeRules;

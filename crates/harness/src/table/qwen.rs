@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use messaging_core::{b64, random};
-use messaging_ipc::params::activity::Dialog;
+use messaging_ipc::methods::activity::Dialog;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
 use serde_json::json;

@@ -6,13 +6,10 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{ClientError, Place, Socket};
-use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
-use messaging_ipc::current::call::NewsWait;
-use messaging_ipc::latest;
-use messaging_ipc::params::news::WaitForNews;
-use messaging_ipc::results::news::Waited;
-use messaging_ipc::window::{LineTiming, WaitOutcome, WindowDisplay};
+use messaging_ipc::call::NewsWait;
+use messaging_ipc::methods::news::{WaitForNews, Waited};
+use messaging_ipc::methods::window::{LineTiming, WindowDisplay};
 use messaging_runtime::log::diagnostics::LogFailure as _;
 
 use super::{HOOK, RETRY};
@@ -43,7 +40,7 @@ impl WakeReason {
     }
 }
 
-/// Blocks until the session needs a prompt, surviving daemon restarts. `window` is the harness, unless the caller can
+/// Blocks until the session needs a prompt, surviving daemon restarts and upgrades. `window` is the harness, unless the caller can
 /// only start turns. Returns `None` when `find` no longer finds a session file, or a newer waiter took over.
 pub(crate) fn wait(
     place: &Place,
@@ -70,31 +67,29 @@ pub(crate) fn wait(
         };
         let lines = line_timing();
         facts.set(SessionFact::WaiterShowsLines, lines.is_some());
-        let outcome = match call_daemon(place, window, lines, &session_file) {
-            Ok(outcome) => outcome,
-            // The daemon was upgraded, so exit. The next turn starts a waiter of the daemon's version.
-            Err(ClientError::Mismatch(_)) => return None,
-            Err(_) => Waited::Gone.into(),
-        };
-        match (outcome.show, outcome.released) {
-            (Some(WindowDisplay::Form), _) => {
+        match call_daemon(place, window, lines, &session_file).unwrap_or(Waited::Gone) {
+            Waited::Replaced { show: Some(WindowDisplay::Form) } => {
                 _ = session_file.host().and_then(|host| form::trigger(place, host))
             }
-            (Some(_), _) if lines == Some(LineTiming::Always) => print_lines(place, &session_file),
-            // The settings may have changed during the wait. Then the next turn's hook shows the line.
-            (Some(_), _) if line_timing().is_none() => {}
-            (Some(_), _) => return Some(WakeReason::Line),
-            (None, Waited::Wake { peer }) => {
+            Waited::Replaced { show: Some(WindowDisplay::Line) } => {
+                if lines == Some(LineTiming::Always) {
+                    print_lines(place, &session_file);
+                // The settings may have changed during the wait. Then the next turn's hook shows the line.
+                } else if line_timing().is_some() {
+                    return Some(WakeReason::Line);
+                }
+            }
+            Waited::Wake { peer } => {
                 // A follow-up's line comes with its wake.
                 if lines == Some(LineTiming::Always) && peer.is_none() {
                     print_lines(place, &session_file);
                 }
                 return Some(WakeReason::News(peer));
             }
-            (None, Waited::Replaced) => {
+            Waited::Replaced { show: None } => {
                 return take_wake(&session_file.shown).then_some(WakeReason::News(None));
             }
-            (None, Waited::Gone) => std::thread::sleep(RETRY),
+            Waited::Gone => std::thread::sleep(RETRY),
         }
     }
 }
@@ -104,8 +99,8 @@ fn call_daemon(
     window: Option<Harness>,
     lines: Option<LineTiming>,
     session_file: &LoadedSessionFile,
-) -> Result<WaitOutcome, ClientError> {
-    let mut daemon = Blocking::connect(place, Socket::Agent, Instant::now() + CALL)?;
+) -> Result<Waited, ClientError> {
+    let mut daemon = Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + CALL)?;
     // The daemon was down when the conversation was cleared.
     if read_unlocked(&session_file.shown).was_cleared
         && direct::report_cleared(&mut daemon, session_file)
@@ -117,24 +112,16 @@ fn call_daemon(
     }
 
     let peer_turns = window.is_some_and(|harness| harness.row().wake == Some(WakeMethod::Plugin));
-    let released = WaitForNews { key: session_file.record.key.clone(), peer_turns };
-    let mut params = latest::WaitForNews::from(released.clone());
-    params.lines = lines;
-    params.forms = window.is_some_and(Harness::has_form);
-    match daemon.call::<NewsWait>(&params) {
-        // After a failed write, the next call must still ask for lines and forms.
-        Err(error) if error.code() == Code::Internal => Err(error),
-        // An older daemon refuses those two members.
-        Err(ClientError::Refused(_) | ClientError::Mismatch(_)) => {
-            daemon.call::<NewsWait>(&released.into())
-        }
-        outcome => outcome,
-    }
+    let key = session_file.record.key.clone();
+    let forms = window.is_some_and(Harness::has_form);
+    daemon.call::<NewsWait>(&WaitForNews { key, peer_turns, lines, forms })
 }
 
 /// Writes the window's lines on standard error, which our plugin or extension shows.
 fn print_lines(place: &Place, session_file: &LoadedSessionFile) {
-    if let Ok(mut daemon) = Blocking::connect(place, Socket::Agent, Instant::now() + HOOK) {
+    if let Ok(mut daemon) =
+        Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + HOOK)
+    {
         for line in window_line::take(&mut daemon, session_file) {
             let _ = writeln!(std::io::stderr(), "{line}");
         }

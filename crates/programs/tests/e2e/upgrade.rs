@@ -1,4 +1,4 @@
-//! Tests two versions on one device: they work together, and a restart ends the difference.
+//! Tests two versions on one device: which daemon is restarted, by whom, and that nothing is lost.
 //! Spec: §8.2 "Hello", §8.8, §8.1
 //!
 //! A build with debug assertions can report a different version, with no other change in behavior.
@@ -17,7 +17,7 @@ fn pretend(machine: &mut E2eDevice, release: &str) {
 }
 
 #[test]
-fn client_of_another_version_gives_one_upgrade_step_that_loses_no_data() {
+fn persons_first_command_restarts_an_older_daemon_and_loses_no_mail() {
     let (_fixture, mut alice, bob) = E2eFixture::alice_and_bob();
     pretend(&mut alice, OLD);
     alice.connected();
@@ -29,16 +29,15 @@ fn client_of_another_version_gives_one_upgrade_step_that_loses_no_data() {
         desk.send("alice/api", &format!("in {n}"));
         api.send("bob/desk", &format!("out {n}"));
     }
-    for args in [&["status"][..], &["inbox"], &["daemon", "start"]] {
-        alice.ok(args);
-    }
     let doctor = alice.run(&["doctor"]);
     assert!(doctor.stdout.contains(OLD), "{doctor:?}");
     assert!(doctor.stdout.contains("Next: run `messaging daemon restart`."), "{doctor:?}");
 
     // Mail keeps arriving while the daemon is down.
     desk.send("alice/api", "in the middle");
-    alice.ok(&["daemon", "restart"]);
+    let first = alice.run(&["inbox"]);
+    let note = format!("Restarted the daemon, to upgrade it from version {OLD} to ");
+    assert!(first.status == 0 && first.stderr.contains(&note), "{first:?}");
     desk.send("alice/api", "in the end");
     assert_eq!(alice.json(&["status"])["status"]["version"], env!("CARGO_PKG_VERSION"));
     alice.connected();
@@ -77,21 +76,21 @@ fn downgrade_to_the_previous_version_keeps_the_mail() {
 }
 
 #[test]
-fn concurrent_starts_do_not_replace_a_daemon_of_another_version() {
+fn newer_daemon_is_refused_and_never_replaced() {
     let folder = short_folder();
     let mut machine = E2eDevice::at(&folder.path().join("home"));
-    pretend(&mut machine, OLD);
+    pretend(&mut machine, "9.9.9");
     let pid = machine.daemon().process().unwrap().pid();
     std::thread::scope(|scope| {
-        for _ in 0..4 {
-            scope.spawn(|| {
-                let args = ["daemon", "start"];
-                let ran = run(crate::harness::command(&folder.path().join("home"), &args), b"");
-                assert_eq!(ran.status, 0, "{ran:?}");
+        for args in [&["daemon", "start"][..], &["status"], &["inbox"]] {
+            let home = folder.path().join("home");
+            scope.spawn(move || {
+                let ran = run(crate::harness::command(&home, args), b"");
+                assert!(ran.status == 3 && ran.stderr.contains("9.9.9"), "{ran:?}");
             });
         }
     });
     let status = machine.call("daemon.status", json!({}));
-    assert_eq!((status["pid"].as_u64(), &status["version"]), (Some(pid.into()), &json!(OLD)));
+    assert_eq!((status["pid"].as_u64(), &status["version"]), (Some(pid.into()), &json!("9.9.9")));
     wait("it runs on", || machine.daemon().process().unwrap().is_running().unwrap().then_some(()));
 }

@@ -438,15 +438,6 @@ fn directory_home_reports_each_binding_problem_with_a_remedy() {
 }
 
 #[test]
-fn older_daemon_in_a_directory_says_that_its_sealing_is_classical() {
-    let daemon = daemon("bound");
-    for args in [&["status"][..], &["doctor", "--full"]] {
-        let said = with(&daemon, args).stdout;
-        assert!(said.contains("classical: a key directory"), "{said}");
-    }
-}
-
-#[test]
 fn the_alarms_of_a_directory_lead_to_new_keys_or_to_other_people() {
     for (alarm, directory, shown, step) in [
         ("restored", "ok", "an older backup", "`messaging replace`"),

@@ -169,7 +169,7 @@ fn every_refusal_has_the_status_of_its_code() {
 
 #[test]
 fn a_daemon_of_another_release_is_named() {
-    let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
+    let hello = Hello { version: "9.9.9".into(), ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::Silence);
     let ran = with(&daemon, &["status"]);
     insta::assert_snapshot!("a_daemon_of_another_release_is_named", ran.transcript(daemon.home()));

@@ -7,7 +7,7 @@ use messaging_client::testing::{FakeDaemon, Step, private_home};
 use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 use messaging_ipc::hello::Hello;
-use messaging_ipc::results::activity::Attention;
+use messaging_ipc::methods::activity::Attention;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
@@ -154,7 +154,7 @@ fn doctor_reports_a_stale_lock() {
 
 #[test]
 fn doctor_reports_a_daemon_of_another_version_or_no_daemon() {
-    let hello = Hello { version: "0.0.9".into(), protocol: 2, ..Hello::new(1, None) };
+    let hello = Hello { version: "0.0.9".into(), ..Hello::new(1, None) };
     let daemon = FakeDaemon::greeting(hello.line(), |_, _| Step::HangUp);
     let check = found(&on(daemon.home(), &["doctor", "--json"]), "daemon");
     assert_eq!((&check["state"], &check["code"]), (&json!("fail"), &json!("daemon_mismatch")));

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use messaging_core::ids::GroupName;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::session::ResetSession;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::session::ResetSession;
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_runtime::clock::wall;
 

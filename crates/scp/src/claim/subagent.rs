@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::peek::SetNote;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::peek::SetNote;
 use messaging_ipc::shapes::WorkState;
 use serde::Deserialize;
 

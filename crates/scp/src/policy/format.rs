@@ -4,7 +4,7 @@ use std::fmt;
 
 use messaging_core::ids::GroupName;
 use messaging_core::secrets;
-use messaging_ipc::params::scope::ALLOWED_AGENTS;
+use messaging_ipc::methods::scope::ALLOWED_AGENTS;
 use messaging_ipc::scalars::List;
 use serde::de::{self, IgnoredAny, IntoDeserializer as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};

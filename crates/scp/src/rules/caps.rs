@@ -5,8 +5,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::scope::SetAgentScope;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::scope::SetAgentScope;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_runtime::files::{self, IoResultExt as _, PathError};
 use serde::{Deserialize, Serialize};

@@ -3,9 +3,9 @@
 
 use messaging_core::ids::Address;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::params::inbox::AckStage;
-use messaging_ipc::params::{msg, task};
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::inbox::AckStage;
+use messaging_ipc::methods::{msg, task};
 use messaging_ipc::scalars::{List, Metadata, Target};
 use messaging_ipc::shapes::{InboxItem, Part, REPLY_EXTENSION, TaskOrMessage};
 use serde_json::{Map, json};

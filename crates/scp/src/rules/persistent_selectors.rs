@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::{GroupName, SessionName};
-use messaging_ipc::params::scope::ALLOWED_AGENTS;
+use messaging_ipc::methods::scope::ALLOWED_AGENTS;
 use serde::{Deserialize, Serialize};
 
 use super::admins::ScpAdminDomain;

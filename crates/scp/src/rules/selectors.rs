@@ -3,7 +3,7 @@
 use std::fmt;
 
 use messaging_core::ids::{GroupName, Label, PersonId, SessionName};
-use messaging_ipc::params::scope::ALLOWED_AGENTS;
+use messaging_ipc::methods::scope::ALLOWED_AGENTS;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};

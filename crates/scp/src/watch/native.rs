@@ -4,11 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::current::call as ipc;
-use messaging_ipc::latest::Held;
+use messaging_ipc::call as ipc;
+use messaging_ipc::methods::archive::{ExportMail, Held, HeldMail};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::archive::ExportMail;
-use messaging_ipc::results::archive::HeldMail;
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 use messaging_runtime::clock::wall;
@@ -81,9 +79,11 @@ impl ScpNativeWatchState {
             since: Some(self.since),
             cursor: None,
             limit: Count::clamped(200),
+            copies: false,
+            questions: None,
         };
         loop {
-            let page = broker.call::<ipc::MailExport>(&export_params.clone().into()).await?;
+            let page = broker.call::<ipc::MailExport>(&export_params.clone()).await?;
             for entry in page.entries {
                 let Held::Mail(mail) = entry else { continue };
                 if let Some(ends) = unreported_mail_addresses(broker, &mail)?

@@ -6,13 +6,12 @@ use messaging_core::consent::ConsentClass;
 use messaging_core::ids::Ulid;
 use messaging_core::random::Random;
 use messaging_core::stage::Stage;
-use messaging_ipc::current::call::{ContactsList, InboxGet, OutboxStatus};
-use messaging_ipc::latest::{Delay, OutboxState};
+use messaging_ipc::call::{ContactsList, InboxGet, OutboxStatus};
+use messaging_ipc::methods::inbox::{GetItem, OneSent, OutboxState};
+use messaging_ipc::methods::msg::Send as SendParams;
+use messaging_ipc::methods::people::Contacts;
 use messaging_ipc::params::Nothing;
-use messaging_ipc::params::inbox::{GetItem, OneSent};
-use messaging_ipc::params::msg::Send as SendParams;
-use messaging_ipc::results::session::Contacts;
-use messaging_ipc::shapes::{Expect, SendResult, TaskOrMessage, Waiting};
+use messaging_ipc::shapes::{Delay, Expect, SendResult, TaskOrMessage, Waiting};
 
 use crate::address::ResolvedToolAddress;
 use crate::link::{AgentLink, ToolSession};

@@ -3,8 +3,7 @@
 use messaging_actions::chat_text;
 use messaging_actions::content::DisplayedBody;
 use messaging_actions::text::{safe_line, truncate_to_width, width};
-use messaging_ipc::latest::{ChatLine, CopySource};
-use messaging_ipc::shapes::LineState;
+use messaging_ipc::shapes::{ChatLine, CopySource, LineState};
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
 

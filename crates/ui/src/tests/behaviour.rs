@@ -6,7 +6,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::text::width;
 use messaging_core::peer_text::PeerText;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::scalars::Room;
 use ratatui::crossterm::event::{Event, KeyModifiers, MouseEvent, MouseEventKind};
 use serde_json::json;

@@ -2,7 +2,7 @@
 
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::overview::DeviceOverview;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 use serde_json::{Value, json};
 
 use super::ScreenFixture;
@@ -13,12 +13,12 @@ use super::sample_data::{self, id, of, peer, with};
 fn with_exchange(more: Value) -> DeviceOverview {
     let exchange = json!({"id": id(1), "direction": "in", "peer": peer("bob", "review"), "session": "api", "state": "needs_approval", "preview": "Why?"});
     let mut overview = sample_data::overview();
-    overview.attention.exchanges = Some(vec![of(with(exchange, more))]);
+    overview.attention.exchanges = vec![of(with(exchange, more))];
     overview
 }
 
 /// Returns an overview in which only Bob's answers with these numbers need the person.
-/// The even ones come without their question, as from an older daemon.
+/// The even ones come without their question.
 fn with_answers(numbers: impl Iterator<Item = u64>) -> DeviceOverview {
     let answer = |number| {
         of(json!({
@@ -29,7 +29,7 @@ fn with_answers(numbers: impl Iterator<Item = u64>) -> DeviceOverview {
     let mut overview = sample_data::overview();
     overview.requests.clear();
     overview.sessions.clear();
-    overview.attention.exchanges = Some(numbers.map(answer).collect());
+    overview.attention.exchanges = numbers.map(answer).collect();
     overview
 }
 
@@ -81,7 +81,7 @@ fn the_persons_own_unseen_message_is_awaited_and_asks_for_no_further_one() {
 #[test]
 fn a_draft_starts_only_after_a_yes_to_its_provider() {
     let mut overview = with_exchange(json!({"answerable": true}));
-    overview.sessions[2].released.folder = of(json!("/shop"));
+    overview.sessions[2].folder = of(json!("/shop"));
     assert_eq!(
         choices(&overview),
         "draft an answer, write an answer, hand over, deny, always, block"
@@ -128,12 +128,9 @@ fn the_choices_fit_the_recipient() {
         ("cli", "allow once, deny, block"),
         ("offer", "hand over, deny, block"),
     ] {
-        overview.sessions[2].released.client = of(json!(client));
+        overview.sessions[2].client = of(json!(client));
         assert_eq!(choices(&overview), expected);
     }
-
-    overview.attention.exchanges = None;
-    assert_eq!(choices(&overview), "deny, block", "an older daemon would reject the task");
 }
 
 #[test]

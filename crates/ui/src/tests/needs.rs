@@ -84,9 +84,9 @@ fn every_view_reports_the_same_needs_and_states() {
 #[test]
 fn answer_parses_as_option_numbers_or_free_text() {
     let mut approval = sample_data::busy("ls").approvals.approvals.remove(0);
-    approval.released.tool = "AskUserQuestion".into();
+    approval.tool = "AskUserQuestion".into();
     let options = json!([{"label": "SQLite"}, {"label": "Postgres"}]);
-    approval.released.input = json!({"questions": [
+    approval.input = json!({"questions": [
         {"question": "One?", "options": options},
         {"question": "Several?", "options": options, "multiSelect": true},
     ]});

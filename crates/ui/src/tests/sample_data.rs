@@ -7,7 +7,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
 use messaging_core::time::Ms;
-use messaging_ipc::results::notice::Counts;
+use messaging_ipc::methods::notice::Counts;
 use messaging_ipc::shapes::Worker;
 use messaging_worker::{
     ChangedFile, ChangesByFile, CheckState, WorkReviewFacts, WorkerAwaitingReview, WorkerRunRecord,
@@ -188,7 +188,7 @@ pub(super) fn overview() -> DeviceOverview {
     };
     let blocked = json!({"state": "blocked", "note": "The staging database refuses my password"});
     let text = "Find out why the nightly build took 20 minutes, and propose a fix.";
-    let held: messaging_ipc::latest::RequestView = of(request(1, text));
+    let held: messaging_ipc::shapes::RequestView = of(request(1, text));
     DeviceOverview {
         status: of(json!({
             "version": "0.1.0", "protocol": 1, "storeSchema": 7, "pid": 1, "startedAt": 0, "state": "running", "realm": {"kind": "roster"},

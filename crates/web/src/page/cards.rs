@@ -7,7 +7,7 @@ use messaging_actions::overview::DeviceOverview;
 use messaging_actions::permission;
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
-use messaging_ipc::latest::{Approval, NoticeKind};
+use messaging_ipc::shapes::{Approval, NoticeKind};
 
 use super::{
     WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, item, markdown,

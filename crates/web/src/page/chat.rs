@@ -2,8 +2,7 @@
 
 use messaging_actions::chat_text;
 use messaging_actions::names::DisplayNames;
-use messaging_ipc::latest::{ChatLine, CopySource};
-use messaging_ipc::shapes::{Direction, LineState};
+use messaging_ipc::shapes::{ChatLine, CopySource, Direction, LineState};
 use serde::Serialize;
 
 use super::{WebBadge, WebCard, WebColorTone, markdown};

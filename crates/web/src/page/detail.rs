@@ -13,11 +13,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
-use messaging_ipc::latest::{ChatLine, CopySource};
-use messaging_ipc::params::conv::PageCursor;
-use messaging_ipc::params::people::ReadAgent;
+use messaging_ipc::methods::conv::PageCursor;
+use messaging_ipc::methods::people::ReadAgent;
 use messaging_ipc::scalars::{Count, Room};
-use messaging_ipc::shapes::{ConvEntry, Direction, DirectoryEntry};
+use messaging_ipc::shapes::{ChatLine, ConvEntry, CopySource, Direction, DirectoryEntry};
 
 use super::{
     WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, WebDetailView, chat,
@@ -126,7 +125,7 @@ fn conversation_view(
     let is_unread = overview.conversation(thread).is_some_and(|listed| listed.unread > 0);
     let is_listed = |ids: &[Ulid]| {
         let mut waiting =
-            overview.attention.exchanges.iter().flatten().filter(|open| open.next_step().is_some());
+            overview.attention.exchanges.iter().filter(|open| open.next_step().is_some());
         waiting.any(|open| ids.contains(&open.answer.unwrap_or(open.id)))
     };
     detail.read = match action::mark_read_action(thread, content) {

@@ -11,8 +11,8 @@ use messaging_core::b64;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
-use messaging_ipc::current::call;
-use messaging_ipc::params::consent::GetRequest;
+use messaging_ipc::call;
+use messaging_ipc::methods::consent::GetRequest;
 use messaging_ipc::shapes::{Content, Part};
 use serde_json::Value;
 

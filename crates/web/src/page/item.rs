@@ -5,7 +5,7 @@ use messaging_actions::detail::{DetailBody, DetailChoice, FactValue, ItemDetail}
 use messaging_actions::text::safe_line;
 use messaging_actions::worker_rows::StateTone;
 use messaging_core::ids::SessionAddress;
-use messaging_ipc::params::consent::Answer;
+use messaging_ipc::methods::consent::Answer;
 
 use super::detail::add_body;
 use super::rows::state_badge;

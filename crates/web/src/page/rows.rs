@@ -6,7 +6,7 @@ use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_actions::worker_rows::{StateTone, WorkerRow};
 use messaging_actions::{chat_text, wording};
 use messaging_core::task::TaskState;
-use messaging_ipc::params::offer::OFFER_CLIENT;
+use messaging_ipc::methods::offer::OFFER_CLIENT;
 use messaging_ipc::shapes::{Activity, DirectoryEntry, SessionState};
 
 use super::{WebBadge, WebColorTone, WebDetailTarget, WebListRow, WebListSection, spelling};

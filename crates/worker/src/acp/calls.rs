@@ -6,7 +6,7 @@ use std::io::Cursor;
 use std::rc::Rc;
 
 use messaging_harness::tool_input::ToolCall;
-use messaging_ipc::params::activity::INPUT_BYTES;
+use messaging_ipc::methods::activity::INPUT_BYTES;
 use messaging_ipc::scalars::Str;
 use serde::Deserialize;
 use serde_json::{Value, json};

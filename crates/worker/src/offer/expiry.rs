@@ -5,8 +5,8 @@ use std::io;
 
 use messaging_client::Place;
 use messaging_harness::transcript::log;
-use messaging_ipc::current::call;
-use messaging_ipc::params::worker::Retire;
+use messaging_ipc::call;
+use messaging_ipc::methods::worker::Retire;
 use messaging_runtime::clock;
 
 use super::serve::{OfferServer, run_blocking};

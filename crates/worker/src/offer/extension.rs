@@ -4,7 +4,7 @@
 use std::path::Path;
 
 use messaging_core::ids::Ulid;
-use messaging_ipc::params::msg;
+use messaging_ipc::methods::msg;
 use messaging_ipc::scalars::{List, Metadata, Printable, Str};
 use messaging_ipc::shapes::{A2aObject, TaskOrMessage, TaskRecord};
 use serde::{Deserialize, Serialize};

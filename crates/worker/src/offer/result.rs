@@ -12,10 +12,10 @@ use messaging_core::ids::Ulid;
 use messaging_core::peer_text::one_line;
 use messaging_core::secrets;
 use messaging_core::task::TaskState;
-use messaging_ipc::current::call;
-use messaging_ipc::params::msg::FileRoute;
-use messaging_ipc::params::task::{ArtifactParam, Update};
-use messaging_ipc::params::worker::GetObserved;
+use messaging_ipc::call;
+use messaging_ipc::methods::msg::FileRoute;
+use messaging_ipc::methods::task::{ArtifactParam, Update};
+use messaging_ipc::methods::worker::GetObserved;
 use messaging_ipc::scalars::{List, Printable, Str};
 use messaging_ipc::shapes::{Part, Worker};
 

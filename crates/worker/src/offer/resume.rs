@@ -3,12 +3,13 @@
 
 use std::path::Path;
 
+use messaging_ipc::methods::offer::ListOfferTasks;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::table::Harness;
-use messaging_ipc::current::call;
+use messaging_ipc::call;
+use messaging_ipc::methods::offer::OfferTask;
 use messaging_ipc::params::KeyOnly;
-use messaging_ipc::results::offer::OfferTask;
 use messaging_ipc::shapes::Worker;
 
 use super::extension;
@@ -44,7 +45,7 @@ impl OfferServer<'_> {
 
         // A task's worker is found by name, so only one open task may have that name.
         let key_params = KeyOnly { key: self.offer.key.clone() };
-        for other in self.client.call::<call::OfferTasks>(&key_params.into()).await?.started {
+        for other in self.client.call::<call::OfferTasks>(&ListOfferTasks { key: key_params.key, worktree: self.offer.worktree }).await?.started {
             if self.worker_name(&other).await? == worker.name {
                 return Ok(Err(BUSY));
             }

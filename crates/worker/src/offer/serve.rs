@@ -15,14 +15,13 @@ use messaging_core::code::Code;
 use messaging_core::ids::{Address, ClientKind, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_harness::save;
-use messaging_ipc::current::call::{self, MsgSend};
-use messaging_ipc::latest::ListOfferTasks;
-use messaging_ipc::params::inbox::{Ack, AckStage, GetItem, ListItems};
-use messaging_ipc::params::offer::OFFER_CLIENT;
-use messaging_ipc::params::session::Register;
-use messaging_ipc::params::worker::{ListWorkers, StopWorkers, WaitForWorkers};
-use messaging_ipc::params::{KeyOnly, msg, task};
-use messaging_ipc::results::offer::OfferTask;
+use messaging_ipc::call::{self, MsgSend};
+use messaging_ipc::methods::inbox::{Ack, AckStage, GetItem, ListItems};
+use messaging_ipc::methods::offer::{ListOfferTasks, OFFER_CLIENT, OfferTask};
+use messaging_ipc::methods::session::Register;
+use messaging_ipc::methods::worker::{ListWorkers, StopWorkers, WaitForWorkers};
+use messaging_ipc::methods::{msg, task};
+use messaging_ipc::params::KeyOnly;
 use messaging_ipc::scalars::{Count, List, Printable, Str, Target};
 use messaging_ipc::shapes::{
     A2aObject, ActivityState, ConsentClass, InboxItem, Part, SessionTier, TaskOrMessage,
@@ -87,13 +86,8 @@ async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<
         doing: Str::cut(&format!("starts a {} worker for each task", offer.harness)),
         ..Register::new(offer.key.clone(), ClientKind::parse(OFFER_CLIENT)?)
     };
-    client.call::<call::SessionRegister>(&register.into()).await?;
+    client.call::<call::SessionRegister>(&register).await?;
     client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
-
-    let mut declaration = ListOfferTasks::from(KeyOnly { key: offer.key.clone() });
-    declaration.worktree = offer.worktree;
-    // An older daemon refuses the new member. Any other error repeats in the first pass.
-    let _ = client.call::<call::OfferTasks>(&declaration).await;
 
     let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();
@@ -130,7 +124,9 @@ impl OfferServer<'_> {
         let key_params = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread_mail().await?;
-        let tasks = self.client.call::<call::OfferTasks>(&key_params.clone().into()).await?;
+        let list_params =
+            ListOfferTasks { key: self.offer.key.clone(), worktree: self.offer.worktree };
+        let tasks = self.client.call::<call::OfferTasks>(&list_params).await?;
         let activities = self.client.call::<call::ActivityList>(&key_params).await?.activities;
 
         let mut workers = BTreeMap::new();

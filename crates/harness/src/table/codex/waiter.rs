@@ -90,7 +90,8 @@ pub(crate) fn wait(place: &Place, path: &Path) -> Option<()> {
             }
         } else if !has_ended_follow_ups && shows_new_thread(&session_file) {
             // No hook has reported `/new` or `/resume` yet. A follow-up must not wake that conversation, so ask again.
-            let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + WIND_DOWN);
+            let daemon =
+                Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + WIND_DOWN);
             let _ = daemon.map(|mut daemon| direct::report_cleared(&mut daemon, &session_file));
             has_ended_follow_ups = true;
         } else {

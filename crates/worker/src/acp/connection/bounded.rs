@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use messaging_ipc::params::activity::INPUT_BYTES;
+use messaging_ipc::methods::activity::INPUT_BYTES;
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value};
 

@@ -277,9 +277,9 @@ class DirectoryLab(Lab):
 class Person:
     """A fresh HOME with a daemon in its usual place, and a folder to work in."""
 
-    def __init__(self, lab, name, wrapper=()):
+    def __init__(self, lab, name, wrapper=(), programs=BIN):
         """`wrapper` is the command that runs each of this person's commands, for example in another network."""
-        self.wrapper = wrapper
+        self.wrapper, self.programs = wrapper, programs
         self.lab, self.name, self.home = lab, name, lab.dir / name
         self.work = self.home / "work"
         for folder in (self.work, lab.dir / f"{name}-tmp", lab.dir / f"{name}-run"):
@@ -287,7 +287,7 @@ class Person:
         node = pathlib.Path(shutil.which("node")).parent
         self.env = {
             "HOME": str(self.home),
-            "PATH": f"{BIN}:{node}:/usr/bin:/bin",
+            "PATH": f"{programs}:{node}:/usr/bin:/bin",
             "SHELL": "/bin/bash",
             "USER": name,
             "LANG": "C.UTF-8",
@@ -301,7 +301,7 @@ class Person:
 
     def run(self, *args, stdin=""):
         return subprocess.run(
-            [*self.wrapper, BIN / "messaging", *args],
+            [*self.wrapper, self.programs / "messaging", *args],
             check=False,
             input=stdin,
             capture_output=True,

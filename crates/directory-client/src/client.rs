@@ -166,7 +166,7 @@ impl DirectoryClient {
                 view.hold(&row.person, state);
                 self.persons.insert(row.person.clone(), cache_info);
 
-                // An older version stores a marked statement without its companion.
+                // A marked statement may have been stored without its companion.
                 if self.lacks_companion(&row.person) {
                     self.schedule_read(&row.person, Mono(0));
                 }
@@ -226,9 +226,10 @@ impl DirectoryClient {
 
     /// Handles a message from the directory.
     pub fn on_message(&mut self, step: &mut ClientStepContext<'_>, reply: DirReply) {
+        self.read_companions(&reply);
         self.check_equivocation(step, &reply);
         match reply {
-            DirReply::Welcome(sth) => {
+            DirReply::Welcome { sth, .. } => {
                 self.mark_before(step.now.mono);
                 if self.line.on_welcome(step.now.mono, sth.size.get()) {
                     self.question = None;

@@ -9,11 +9,10 @@ use messaging_core::ids::{EncKey, Hash, HostedPerson, MachineId};
 use messaging_core::keys::SigningKey;
 use messaging_core::xwing::{XWingKey, XWingSecret};
 use messaging_wire::ClientFrame;
-use messaging_wire::directory::{DirAsk, DirReply, DirRequest, text, xwing};
+use messaging_wire::directory::{DirAsk, DirReply, DirRequest, text};
 use serde_json::Value;
 
 use crate::client::DirectoryClient;
-use crate::step::ClientStepContext;
 
 /// Why nothing is sealed to a person.
 pub const MISSING_COMPANION: Failure = Failure::new(
@@ -82,16 +81,13 @@ impl CompanionCache {
 }
 
 impl DirectoryClient {
-    /// Handles a message from the directory, and the member `xwing` of its frame.
-    pub fn on_frame(&mut self, step: &mut ClientStepContext<'_>, reply: DirReply, frame: &str) {
+    /// Takes what a message from the directory says about X-Wing keys.
+    pub(crate) fn read_companions(&mut self, reply: &DirReply) {
         match reply {
-            DirReply::Welcome(_) => {
-                self.companions.relay_is_classical = xwing::read(frame.as_bytes()) != true
-            }
-            DirReply::Persons(_) => self.companions.set_candidates(&xwing::read(frame.as_bytes())),
+            DirReply::Welcome { xwing, .. } => self.companions.relay_is_classical = !xwing,
+            DirReply::Persons(reply) => self.companions.set_candidates(&reply.xwing),
             _ => {}
         }
-        self.on_message(step, reply);
     }
 
     /// Returns the X-Wing key of a device's current statement.
@@ -115,7 +111,7 @@ impl DirectoryClient {
             .any(|statement| self.xwing_key(person, &statement.device).is_none())
     }
 
-    /// Whether the relay would drop a companion, as an older version does.
+    /// Whether the relay would drop a companion, as one that follows only the specification does.
     #[must_use]
     pub fn is_relay_classical(&self) -> bool {
         self.companions.relay_is_classical
@@ -133,21 +129,17 @@ pub(crate) fn is_hybrid(seeds: Option<&XWingSeeds>, enc: &EncKey) -> bool {
     seeds.and_then(|seeds| seeds.get(enc)).is_some_and(|seed| seed.x25519_half().public() == enc)
 }
 
-/// Prints a request with its member `xwing`.
+/// Prints a request. A marked statement gets its companion.
 #[must_use]
-pub fn print_request(request: DirRequest, keys: Option<(&SigningKey, &XWingSeeds)>) -> String {
+pub fn print_request(mut request: DirRequest, keys: Option<(&SigningKey, &XWingSeeds)>) -> String {
     let sign_companion = |raw: &Value| {
         let (signing, seeds) = keys?;
         let statement =
             KeysStatement::read(raw).ok().filter(|statement| statement.seq.is_marked())?;
         XWingCompanion::sign(&statement, &seeds.get(&statement.enc)?.public(), signing).ok()
     };
-    let member = match &request.ask {
-        DirAsk::Lookup(_) => Some("true".to_owned()),
-        DirAsk::Keys(statement) => sign_companion(statement).as_ref().map(text::json),
-        _ => None,
-    };
-
-    let frame = ClientFrame::Directory(Box::new(request)).print();
-    member.map(|member| xwing::add(&frame, &member)).unwrap_or(frame)
+    if let DirAsk::Keys { stmt, xwing } = &mut request.ask {
+        *xwing = sign_companion(stmt).map(|companion| serde_json::json!(companion));
+    }
+    ClientFrame::Directory(Box::new(request)).print()
 }

@@ -16,7 +16,7 @@ impl DirectoryClient {
         reply: &DirReply,
     ) {
         let sth = match reply {
-            DirReply::Welcome(sth) | DirReply::Unbound { sth, .. } => Some(sth),
+            DirReply::Welcome { sth, .. } | DirReply::Unbound { sth, .. } => Some(sth),
             DirReply::Changed(changed) => Some(&changed.sth),
             DirReply::Persons(at) | DirReply::HeadsAre(at) => Some(&at.sth),
             DirReply::Ok(done) => done.sth.as_ref(),

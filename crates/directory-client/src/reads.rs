@@ -280,7 +280,12 @@ impl DirectoryClient {
                 .map(|head| head.seq.0),
         });
         let Ok(requested_persons) = List::new(asked.collect()) else { return };
-        let lookup = Lookup { persons: requested_persons, size: Some(self.heads.size()), proof };
+        let lookup = Lookup {
+            persons: requested_persons,
+            size: Some(self.heads.size()),
+            proof,
+            xwing: true,
+        };
         if self.line.try_send(step, DirectoryRequestPurpose::Views, DirAsk::Lookup(lookup)) {
             self.reads.round = Some(PersonReadBatch { persons, served: None, is_old: false });
         }

@@ -132,7 +132,11 @@ impl DirectoryClient {
         // this home.
         self.own.record_statement(&signed_statement);
         self.save_own(step);
-        if self.line.try_send(step, DirectoryRequestPurpose::Statement, DirAsk::Keys(statement)) {
+        if self.line.try_send(
+            step,
+            DirectoryRequestPurpose::Statement,
+            DirAsk::Keys { stmt: statement, xwing: None },
+        ) {
             self.statement.sent = Some((*enc, seq));
             self.statement.end = None;
             self.statement.after = step.now.mono.plus(COMMITTED_MS);

@@ -235,8 +235,7 @@ impl RelayEngine {
             return refuse(Code::Forbidden, "suspended");
         }
         let sign_in_expiry = directory.sign_in_expiry(&turn.tx, &hello.person, &hello.device)?;
-        let welcome =
-            directory::xwing::add(&directory::text::welcome(directory.sth_text()), "true");
+        let welcome = directory::text::welcome(directory.sth_text());
         // The person's activity is written to the database later, so that they can fetch mail even
         // while the disk is full.
         directory.came.insert(hello.person.clone());

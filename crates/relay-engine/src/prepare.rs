@@ -311,7 +311,7 @@ impl FramePreparer {
             ClientFrame::Hello(hello) => self.prepare_hello(Hello::Roster(hello)),
             ClientFrame::HostedHello(hello) => self.prepare_hello(Hello::Hosted(hello)),
             ClientFrame::Directory(request) => {
-                PreparedFrameKind::Directory(Box::new(PreparedDirRequest::read(*request, text)))
+                PreparedFrameKind::Directory(Box::new(PreparedDirRequest::read(*request)))
             }
             ClientFrame::Join(join) => PreparedFrameKind::Join(join),
             ClientFrame::RosterAppend(RosterAppend { req, entry }) => PreparedFrameKind::Append {

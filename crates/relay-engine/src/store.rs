@@ -106,7 +106,7 @@ pub const DIRECTORY_RELAY: StoreLayout = StoreLayout {
         CREATE INDEX dir_wakes_retry ON dir_wakes(retry_at, device) WHERE retry_at IS NOT NULL;",
     ),
     schema: 2,
-    // A companion is in its statement's row, so that an older relay erases both.
+    // A companion is in its statement's row, so that both are erased together.
     migrations: &[SchemaMigration {
         schema: 2,
         steps: &[

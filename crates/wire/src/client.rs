@@ -26,7 +26,7 @@ pub enum ClientFrame {
     Join(Join),
     /// Submits a signed entry.
     RosterAppend(RosterAppend),
-    /// Resubmits an entry, by any signer, that the relay lacks. Older relay versions ignore it.
+    /// Resubmits an entry, by any signer, that the relay lacks. A relay that follows only the specification ignores it.
     RosterReturn(RosterAppend),
     /// Asks for the roster entries after a given sequence number.
     RosterSync(RosterSync),

@@ -7,7 +7,6 @@
 mod reply;
 mod request;
 pub mod text;
-pub mod xwing;
 
 /// Whether a frame of this name is a request to a directory.
 #[must_use]

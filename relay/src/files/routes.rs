@@ -59,7 +59,7 @@ impl RelayFileService {
     ) -> RelayHttpResponse {
         let mut reply =
             self.route(request).await.unwrap_or_else(|FileRouteError(status, error)| {
-                // Older daemons know only the broader words.
+                // The protocol has the broader word in `error`, and the detail in `cause`.
                 let body = match error {
                     "paused" | "uploads" => json!({"error": BUSY.1, "cause": error}),
                     "full" => json!({"error": STORAGE.1, "cause": error}),
@@ -288,7 +288,7 @@ fn limit_response(
     let limit_name = cap.as_str();
     let body = match cap {
         FileLimitKind::Uploads => return Err(UPLOADS),
-        // Older daemons know only the code `total_quota`.
+        // The protocol has one code for both, and `quota` says which.
         FileLimitKind::Team | FileLimitKind::Person => {
             json!({"error": "total_quota", "quota": limit_name, "limit": limit, "used": used})
         }

@@ -182,7 +182,7 @@ async fn admit(
         HostedHello::sign(&challenge, log.realm(), log.person(), now(), &device.signing).unwrap();
     client.send(&ClientFrame::HostedHello(hello)).await;
     match client.next().await {
-        RelayFrame::Directory(reply) if matches!(*reply, DirReply::Welcome(_)) => client,
+        RelayFrame::Directory(reply) if matches!(*reply, DirReply::Welcome { .. }) => client,
         other => panic!("{other:?}"),
     }
 }
@@ -266,7 +266,11 @@ async fn two_devices_are_bound_proven_offline_and_erased() {
         ts: now(),
     };
     let statement = statement.sign(&desk.signing).unwrap();
-    done(&mut at_desk, DirAsk::Keys(serde_json::to_value(&statement).unwrap())).await;
+    done(
+        &mut at_desk,
+        DirAsk::Keys { stmt: serde_json::to_value(&statement).unwrap(), xwing: None },
+    )
+    .await;
 
     let complete = |view: &Value| {
         let count = |member: &str| view[member].as_array().map_or(0, Vec::len);

@@ -373,9 +373,8 @@ pub(crate) fn on_reply(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     reply: DirReply,
-    frame: &str,
 ) -> Result<(), StoreError> {
-    drive_client(engine, cx, |client, step| client.on_frame(step, reply, frame)).map(drop)
+    drive_client(engine, cx, |client, step| client.on_message(step, reply)).map(drop)
 }
 
 /// Handles a nack. Returns whether it was for the client.

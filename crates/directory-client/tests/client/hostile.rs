@@ -35,7 +35,7 @@ fn other(realm: &Realm) -> Realm {
 fn named(sth: &TreeHead, way: &str) -> DirReply {
     let sth = sth.clone();
     match way {
-        "welcome" => DirReply::Welcome(sth),
+        "welcome" => DirReply::Welcome { sth, xwing: true },
         "changed" => DirReply::Changed(ChangedPersons { persons: Vec::new(), sth }),
         "unbound" => DirReply::Unbound { entry: Value::Null, sth },
         _ => {

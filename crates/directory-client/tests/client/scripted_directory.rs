@@ -160,7 +160,7 @@ impl ScriptedDirectory {
                 }
             }
             DirectoryClientEffect::Hello(_) => {
-                let welcome = DirReply::Welcome(self.realm.sth());
+                let welcome = DirReply::Welcome { sth: self.realm.sth(), xwing: true };
                 self.home.step(now, |client, step| client.on_message(step, welcome))
             }
             DirectoryClientEffect::Web { id, ask } => {
@@ -186,6 +186,7 @@ impl ScriptedDirectory {
         let req = request.req.clone();
         let latest = realm.sth().size.get();
         let at = |persons| PersonsAt {
+            xwing: serde_json::Value::Null,
             req: req.clone(),
             sth: realm.sth(),
             head: realm.head(),

@@ -21,7 +21,7 @@ impl RelayEngine {
         &mut self,
         turn: &mut InputContext<'_>,
         conn: ConnId,
-        PreparedDirRequest { req, ask, wants_companions, .. }: PreparedDirRequest,
+        PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(connection) = self.conns.get(conn) else { return Ok(()) };
@@ -54,10 +54,7 @@ impl RelayEngine {
             }
             DirRequestBody::Plain(DirAsk::Lookup(ask)) => {
                 directory.may_read(rows, &challenge, &ask)?;
-                (
-                    "dir.persons",
-                    directory.lookup(rows, &req, &ask, wants_companions, turn.now, out)?,
-                )
+                ("dir.persons", directory.lookup(rows, &req, &ask, turn.now, out)?)
             }
             DirRequestBody::Changes(request) => {
                 ("dir.changesAre", directory.changes_page(rows, &challenge, &req, &request?)?)
@@ -74,7 +71,7 @@ impl RelayEngine {
         turn: &mut InputContext<'_>,
         conn: ConnId,
         realm_device: &RealmDeviceId,
-        PreparedDirRequest { req, ask, wants_companions, .. }: PreparedDirRequest,
+        PreparedDirRequest { req, ask, .. }: PreparedDirRequest,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         if self.realms.directory.is_none() {
@@ -95,9 +92,7 @@ impl RelayEngine {
             DirRequestBody::Keys(statement) => {
                 self.publish_keys(turn, conn, &requester, &req, &*statement?, out)
             }
-            DirRequestBody::Plain(ask) => {
-                self.ask_plainly(turn, conn, &requester, &req, (ask, wants_companions), out)
-            }
+            DirRequestBody::Plain(ask) => self.ask_plainly(turn, conn, &requester, &req, ask, out),
             DirRequestBody::Erase { entries, token } => {
                 self.ask_erase(turn, conn, &requester, &req, (entries?, &token), out)
             }
@@ -121,7 +116,7 @@ impl RelayEngine {
         conn: ConnId,
         own: &AuthenticatedDevice,
         req: &Req,
-        (ask, wants_companions): (DirAsk, bool),
+        ask: DirAsk,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<(), FrameHandlingError> {
         let Some(directory) = self.realms.directory.as_deref_mut() else { return Ok(()) };
@@ -134,7 +129,7 @@ impl RelayEngine {
             DirAsk::Sth(ask) => ("dir.sthIs", directory.sth(rows, req, ask)?),
             DirAsk::Heads(ask) => ("dir.headsAre", directory.heads(rows, req, &ask)?),
             DirAsk::Lookup(ask) => {
-                ("dir.persons", directory.lookup(rows, req, &ask, wants_companions, turn.now, out)?)
+                ("dir.persons", directory.lookup(rows, req, &ask, turn.now, out)?)
             }
             _ => return Ok(()),
         };

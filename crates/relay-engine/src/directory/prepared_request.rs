@@ -7,7 +7,7 @@ use messaging_core::directory::{Authority, JellyToken, KeysStatement, LogEntry, 
 use messaging_core::ids::Req;
 use messaging_core::json;
 use messaging_core::limits::PRE_AUTH_FRAME_BYTES;
-use messaging_wire::directory::{DirAsk, DirRequest, xwing};
+use messaging_wire::directory::{DirAsk, DirRequest};
 use serde_json::Value;
 
 use super::changes::ChangesRequest;
@@ -19,8 +19,6 @@ pub(crate) struct PreparedDirRequest {
     pub(crate) ask: DirRequestBody,
     /// The IDs of the account service keys that its tokens name.
     pub(crate) kids: Vec<String>,
-    /// Whether a lookup asks for X-Wing companions.
-    pub(crate) wants_companions: bool,
 }
 
 /// The request's content. A parse error is kept and reported later, so that errors come in the
@@ -48,19 +46,16 @@ pub(crate) struct SubmittedKeys {
 }
 
 impl SubmittedKeys {
-    fn read(raw: &Value, frame: &[u8]) -> Result<Self, Failure> {
+    fn read(raw: &Value, companion: &Value) -> Result<Self, Failure> {
         let statement = KeysStatement::read(raw)?;
-        let companion = statement
-            .seq
-            .is_marked()
-            .then(|| XWingCompanion::read(&xwing::read(frame)))
-            .transpose()?;
+        let companion =
+            statement.seq.is_marked().then(|| XWingCompanion::read(companion)).transpose()?;
         Ok(Self { statement, companion })
     }
 }
 
 impl PreparedDirRequest {
-    /// Parses `dir.changes`, which the released frame types lack. Returns `None` for another frame.
+    /// Parses `dir.changes`, which only auditors send. Returns `None` for another frame.
     pub(crate) fn read_changes(text: &[u8]) -> Option<Self> {
         let frame = json::parse(text, PRE_AUTH_FRAME_BYTES).ok()?;
         if frame.get("t")? != "dir.changes" {
@@ -69,18 +64,17 @@ impl PreparedDirRequest {
 
         let req = Req::parse(frame.get("req")?.as_str()?).ok()?;
         let ask = DirRequestBody::Changes(ChangesRequest::read(&frame));
-        Some(Self { req, ask, kids: Vec::new(), wants_companions: false })
+        Some(Self { req, ask, kids: Vec::new() })
     }
 
-    pub(crate) fn read(DirRequest { req, ask }: DirRequest, frame: &[u8]) -> Self {
-        let wants_companions = matches!(ask, DirAsk::Lookup(_)) && xwing::read(frame) == true;
+    pub(crate) fn read(DirRequest { req, ask }: DirRequest) -> Self {
         let read_entry = |raw: &Value| LogEntry::read(raw).map(Box::new);
         let request_body = match ask {
             DirAsk::Bind(raw) => DirRequestBody::Bind(read_entry(&raw)),
             DirAsk::Append(raw) => DirRequestBody::Append(read_entry(&raw)),
-            DirAsk::Keys(raw) => {
-                DirRequestBody::Keys(SubmittedKeys::read(&raw, frame).map(Box::new))
-            }
+            DirAsk::Keys { stmt, xwing } => DirRequestBody::Keys(
+                SubmittedKeys::read(&stmt, &xwing.unwrap_or_default()).map(Box::new),
+            ),
             DirAsk::Erase { entries, token } => DirRequestBody::Erase {
                 entries: entries.iter().map(LogEntry::read).collect(),
                 token,
@@ -88,7 +82,7 @@ impl PreparedDirRequest {
             plain => DirRequestBody::Plain(plain),
         };
         let key_ids = request_body.key_ids();
-        Self { req, ask: request_body, kids: key_ids, wants_companions }
+        Self { req, ask: request_body, kids: key_ids }
     }
 }
 

@@ -14,7 +14,6 @@ use messaging_core::relay_auth::Challenge;
 use messaging_core::time::Now;
 use messaging_store::{PendingEffects, StoreError, StoreReader};
 use messaging_wire::directory::text::{self, Proofs};
-use messaging_wire::directory::xwing;
 use messaging_wire::directory::{HeadsAsk, Lookup, SthAsk};
 
 use super::KeyDirectoryState;
@@ -128,7 +127,6 @@ impl KeyDirectoryState {
         rows: &StoreReader<'_>,
         req: &Req,
         ask: &Lookup,
-        wants_companions: bool,
         now: Now,
         out: &mut PendingEffects<RelayEffect>,
     ) -> Result<String, FrameHandlingError> {
@@ -153,7 +151,7 @@ impl KeyDirectoryState {
             let view =
                 self.person_view(rows, served_head, &asked.person, lookup_info, &mut leaves)?;
             let Some(mut view) = view else { continue };
-            if !wants_companions {
+            if !ask.xwing {
                 view.companions.clear();
             }
             let texts = view.companions.iter().chain([&view.text]);
@@ -168,12 +166,12 @@ impl KeyDirectoryState {
             views.push(view.text);
             companions.append(&mut view.companions);
         }
-        let frame = text::persons(req, self.served_head(ask.size)?.proof_context(), &views);
-        Ok(if wants_companions {
-            xwing::add(&frame, &format!("[{}]", companions.join(",")))
-        } else {
-            frame
-        })
+        Ok(text::persons(
+            req,
+            self.served_head(ask.size)?.proof_context(),
+            &views,
+            ask.xwing.then_some(&companions[..]),
+        ))
     }
 
     /// Checks that the device that signed the request's proof for this connection may read these

@@ -238,7 +238,7 @@ pub(crate) fn record_activity(
     Ok(())
 }
 
-/// Adds the folded search terms, which older versions leave out.
+/// Migrates a person's search terms to their folded form.
 fn refresh_terms(tx: &mut StoreTx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
     let Some(profile) = get(tx, person)? else { return Ok(()) };
     let terms = search_terms(&profile);
@@ -248,7 +248,7 @@ fn refresh_terms(tx: &mut StoreTx<'_>, person: &HostedPerson) -> Result<(), Stor
     put(tx, person, &profile, &terms)
 }
 
-/// Returns a person's search terms, both folded and in the lowercase that older versions look for.
+/// Returns a person's search terms, folded.
 pub(crate) fn search_terms(profile: &PersonProfileRow) -> BTreeSet<String> {
     let mut words: Vec<&str> = Vec::new();
     if let Some(name) = &profile.name {
@@ -257,7 +257,7 @@ pub(crate) fn search_terms(profile: &PersonProfileRow) -> BTreeSet<String> {
     }
     words.extend(profile.handle.as_ref().map(|handle| handle.as_str()));
     words.extend(profile.email.as_ref().map(|email| email.as_str()));
-    words.into_iter().flat_map(|word| [fold(word), word.to_lowercase()]).collect()
+    words.into_iter().map(fold).collect()
 }
 
 /// Returns all persons who were not erased, ordered by address.

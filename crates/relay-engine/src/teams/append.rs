@@ -60,7 +60,7 @@ impl RelayEngine {
             })
     }
 
-    /// Lets only a new host append until every member has been here. Older daemons do not wait by themselves, and would fork
+    /// Lets only a new host append until every member has been here. Daemons that follow only the specification do not wait by themselves, and would fork
     /// a roster that still lacks entries. The first append ends the wait.
     fn check_takeover(
         &mut self,

@@ -15,8 +15,13 @@ use crate::frame::{Named, shape_error};
 /// A reply or push from a directory.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DirReply {
-    /// `welcome`: the `hello` of a hosted device was accepted. Carries the latest tree head.
-    Welcome(TreeHead),
+    /// `welcome`: the `hello` of a hosted device was accepted.
+    Welcome {
+        /// The latest tree head.
+        sth: TreeHead,
+        /// Whether the relay stores X-Wing companions. Spec: §15.4
+        xwing: bool,
+    },
     /// `dir.sthIs`.
     SthIs(Box<SthIs>),
     /// `dir.persons`: persons' views (logs, keys and proofs), unparsed.
@@ -89,6 +94,9 @@ pub struct PersonsAt {
     pub head: EpochProof,
     /// Views or heads, raw.
     pub persons: List<Value, 0, DIR_LOOKUP_PERSONS>,
+    /// The X-Wing companions of the views' marked statements, unchecked, if the lookup asked for them. Spec: §15.4
+    #[serde(default, skip_serializing_if = "Value::is_null")]
+    pub xwing: Value,
 }
 
 /// A person found by a lookup or search.
@@ -166,7 +174,7 @@ impl DirReply {
     #[must_use]
     pub fn t(&self) -> &'static str {
         match self {
-            Self::Welcome(_) => "welcome",
+            Self::Welcome { .. } => "welcome",
             Self::SthIs(_) => "dir.sthIs",
             Self::Persons(_) => "dir.persons",
             Self::HeadsAre(_) => "dir.headsAre",
@@ -185,7 +193,7 @@ impl DirReply {
             Self::Persons(reply) | Self::HeadsAre(reply) => Some(&reply.req),
             Self::Resolved { req, .. } => Some(req),
             Self::Ok(reply) => Some(&reply.req),
-            Self::Welcome(_) | Self::Changed(_) | Self::Unbound { .. } => None,
+            Self::Welcome { .. } | Self::Changed(_) | Self::Unbound { .. } => None,
         }
     }
 
@@ -196,7 +204,15 @@ impl DirReply {
             sth: TreeHead,
         }
         match frame.t.as_str() {
-            "welcome" => frame.decode().map(|Sth { sth }| Self::Welcome(sth)),
+            "welcome" => {
+                #[derive(Deserialize)]
+                struct Members {
+                    sth: TreeHead,
+                    #[serde(default)]
+                    xwing: bool,
+                }
+                frame.decode().map(|Members { sth, xwing }| Self::Welcome { sth, xwing })
+            }
             "dir.sthIs" => frame.decode().map(|is| Self::SthIs(Box::new(is))),
             "dir.persons" => frame.decode().map(Self::Persons),
             "dir.headsAre" => frame.decode().map(Self::HeadsAre),
@@ -226,7 +242,8 @@ impl DirReply {
     /// The frame as text.
     pub(crate) fn print(&self) -> String {
         let mut frame = match self {
-            Self::Welcome(sth) => json!({"sth": sth}),
+            Self::Welcome { sth, xwing: false } => json!({"sth": sth}),
+            Self::Welcome { sth, xwing: true } => json!({"sth": sth, "xwing": true}),
             Self::SthIs(reply) => json!(reply),
             Self::Persons(reply) | Self::HeadsAre(reply) => json!(reply),
             Self::Resolved { req, persons } => json!({"req": req, "persons": persons}),
@@ -273,7 +290,10 @@ mod tests {
         let head_text = text::json(&head);
         let at = At { sth: &sth_text, head: &head_text };
 
-        assert_eq!(read(&text::welcome(&sth_text)), DirReply::Welcome(sth.clone()));
+        assert_eq!(
+            read(&text::welcome(&sth_text)),
+            DirReply::Welcome { sth: sth.clone(), xwing: true }
+        );
 
         let rotation = |size, a, b| KeyRotation::sign(&realm.id(), size, &key(a), &key(b)).unwrap();
         let rotations = [rotation(1, 200, 201), rotation(2, 201, 202)];
@@ -289,7 +309,7 @@ mod tests {
         }
 
         let view = realm.view("alice", None).to_value().unwrap();
-        let DirReply::Persons(persons) = read(&text::persons(&req, at, &[text::json(&view)]))
+        let DirReply::Persons(persons) = read(&text::persons(&req, at, &[text::json(&view)], None))
         else {
             panic!("persons")
         };

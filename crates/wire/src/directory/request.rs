@@ -31,8 +31,13 @@ pub enum DirAsk {
     Bind(Value),
     /// `dir.append`: another entry for this person's log. Checked only to be an object.
     Append(Value),
-    /// `dir.keys`: this device's next keys statement. Checked only to be an object.
-    Keys(Value),
+    /// `dir.keys`: this device's next keys statement.
+    Keys {
+        /// The statement. Checked only to be an object.
+        stmt: Value,
+        /// The X-Wing companion of a marked statement, unchecked. Spec: §15.4
+        xwing: Option<Value>,
+    },
     /// `dir.sth`: a tree head.
     Sth(SthAsk),
     /// `dir.lookup`: persons with their logs.
@@ -89,6 +94,9 @@ pub struct Lookup {
     /// Proof of the requesting device, needed before `hello`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proof: Option<DirReadProof>,
+    /// Whether the client wants the X-Wing companions of marked statements. Spec: §15.4
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub xwing: bool,
 }
 
 /// One person of a lookup.
@@ -189,7 +197,8 @@ impl DirRequest {
     pub(crate) fn to_value(&self) -> Value {
         let mut frame = match &self.ask {
             DirAsk::Bind(entry) | DirAsk::Append(entry) => json!({"entry": entry}),
-            DirAsk::Keys(stmt) => json!({"stmt": stmt}),
+            DirAsk::Keys { stmt, xwing: None } => json!({"stmt": stmt}),
+            DirAsk::Keys { stmt, xwing: Some(xwing) } => json!({"stmt": stmt, "xwing": xwing}),
             DirAsk::Sth(ask) => json!(ask),
             DirAsk::Lookup(ask) => json!(ask),
             DirAsk::Heads(ask) => json!(ask),
@@ -218,7 +227,7 @@ impl DirAsk {
         match self {
             Self::Bind(_) => "dir.bind",
             Self::Append(_) => "dir.append",
-            Self::Keys(_) => "dir.keys",
+            Self::Keys { .. } => "dir.keys",
             Self::Sth(_) => "dir.sth",
             Self::Lookup(_) => "dir.lookup",
             Self::Heads(_) => "dir.heads",
@@ -238,7 +247,10 @@ impl DirAsk {
         match frame.t.as_str() {
             "dir.bind" => frame.take_object("entry").map(Self::Bind),
             "dir.append" => frame.take_object("entry").map(Self::Append),
-            "dir.keys" => frame.take_object("stmt").map(Self::Keys),
+            "dir.keys" => Ok(Self::Keys {
+                stmt: frame.take_object("stmt")?,
+                xwing: frame.take_object("xwing").ok(),
+            }),
             "dir.sth" => frame.decode().map(Self::Sth),
             "dir.lookup" => {
                 let lookup: Lookup = frame.decode()?;

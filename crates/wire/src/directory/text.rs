@@ -29,10 +29,13 @@ pub struct Proofs<'a> {
     pub rotations: &'a [KeyRotation],
 }
 
-/// `welcome` of a hosted device.
+/// `welcome` of a hosted device, by a relay that stores X-Wing companions.
 #[must_use]
 pub fn welcome(sth: &str) -> String {
-    Frame::with_capacity("welcome", sth.len()).with_raw_json("sth", sth).finish()
+    Frame::with_capacity("welcome", sth.len())
+        .with_raw_json("sth", sth)
+        .with_raw_json("xwing", "true")
+        .finish()
 }
 
 /// `dir.sthIs`.
@@ -54,16 +57,22 @@ pub fn sth_is(req: &Req, at: At<'_>, proofs: &Proofs<'_>) -> String {
     frame.finish()
 }
 
-/// `dir.persons`, from serialized views.
+/// `dir.persons`, from serialized views and, if the lookup asked for them, companions.
 #[must_use]
-pub fn persons(req: &Req, at: At<'_>, views: &[String]) -> String {
-    person_list_frame("dir.persons", req, at, views)
+pub fn persons(req: &Req, at: At<'_>, views: &[String], companions: Option<&[String]>) -> String {
+    let frame = person_list_frame("dir.persons", req, at, views);
+    match companions {
+        Some(companions) => {
+            frame.with_raw_json("xwing", &format!("[{}]", companions.join(","))).finish()
+        }
+        None => frame.finish(),
+    }
 }
 
 /// `dir.headsAre`, from serialized heads.
 #[must_use]
 pub fn heads_are(req: &Req, at: At<'_>, heads: &[String]) -> String {
-    person_list_frame("dir.headsAre", req, at, heads)
+    person_list_frame("dir.headsAre", req, at, heads).finish()
 }
 
 /// `dir.resolved`.
@@ -109,9 +118,9 @@ fn frame_with_tree_head(t: &'static str, req: &Req, at: At<'_>, more: usize) -> 
         .with_raw_json("head", at.head)
 }
 
-fn person_list_frame(t: &'static str, req: &Req, at: At<'_>, items: &[String]) -> String {
+fn person_list_frame(t: &'static str, req: &Req, at: At<'_>, items: &[String]) -> Frame {
     let list = format!("[{}]", items.join(","));
-    frame_with_tree_head(t, req, at, list.len()).with_raw_json("persons", &list).finish()
+    frame_with_tree_head(t, req, at, list.len()).with_raw_json("persons", &list)
 }
 
 /// Serializes one of this project's types to JSON.

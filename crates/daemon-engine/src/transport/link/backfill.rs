@@ -70,7 +70,7 @@ pub(super) fn send_next_entry(engine: &mut DaemonEngine, cx: &mut TurnContext<'_
     engine.link.lack = Some(RosterBackfill { after, req, again });
 }
 
-/// Retries the backfill when due. A retry can help because an older relay may not have answered, or
+/// Retries the backfill when due. A retry can help because the relay may not have answered, or
 /// because another member may since have supplied an entry that this device is not allowed to send.
 pub(super) fn run_due(engine: &mut DaemonEngine, cx: &mut TurnContext<'_, '_>) {
     let is_due = engine.link.next_backfill_at().is_some_and(|at| at <= cx.mono());

@@ -66,13 +66,13 @@ pub(crate) fn on_frame(
             on_welcome(engine, cx, welcome)
         }
         (RelayLinkPhase::Greeting { .. }, RelayFrame::Directory(reply))
-            if matches!(*reply, DirReply::Welcome(_)) =>
+            if matches!(*reply, DirReply::Welcome { .. }) =>
         {
             on_hello_accepted(engine, cx);
-            key_directory::on_reply(engine, cx, *reply, text)
+            key_directory::on_reply(engine, cx, *reply)
         }
         (RelayLinkPhase::Visiting, RelayFrame::Directory(reply)) => {
-            key_directory::on_reply(engine, cx, *reply, text)
+            key_directory::on_reply(engine, cx, *reply)
         }
         (RelayLinkPhase::Visiting, RelayFrame::Nack(nack)) => {
             key_directory::on_nack(engine, cx, &nack).map(drop)
@@ -210,7 +210,7 @@ fn on_member_frame(
             engine.realm.set_peer_online(peer.machine, peer.online);
             Ok(())
         }
-        RelayFrame::Directory(reply) => key_directory::on_reply(engine, cx, *reply, text),
+        RelayFrame::Directory(reply) => key_directory::on_reply(engine, cx, *reply),
         RelayFrame::Challenge(_) | RelayFrame::Welcome(_) | RelayFrame::Unknown => Ok(()),
     }
 }

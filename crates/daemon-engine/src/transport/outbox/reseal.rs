@@ -16,7 +16,6 @@ use messaging_core::seal::reopen;
 use messaging_core::time::Ms;
 use messaging_core::{jcs, json};
 use messaging_store::{StoreError, StoreReader};
-use messaging_wire::directory::xwing;
 use serde_json::Value;
 
 use crate::access::Permit;
@@ -147,7 +146,13 @@ pub(super) fn seal_for_statement(
     row: &Permit<'_, &OutboxRow>,
     text: String,
 ) -> Result<Option<String>, StoreError> {
-    let is_hybrid = |text: &str| !xwing::read(text.as_bytes()).is_null();
+    #[derive(serde::Deserialize)]
+    struct HybridEnvelope {
+        #[serde(rename = "xwing")]
+        _ciphertext: serde::de::IgnoredAny,
+    }
+
+    let is_hybrid = |text: &str| serde_json::from_str::<HybridEnvelope>(text).is_ok();
     if engine.realm.directory().is_none() || is_hybrid(&text) {
         return Ok(Some(text));
     }

@@ -281,9 +281,15 @@ impl CliCommand {
             Self::Answer(command) => command.run(context).await,
             Self::Allow(command) => command.run(context).await,
             Self::Deny(command) => command.run(context).await,
-            Self::Diff(command) => command.run(context, &open_worker_client().await?).await,
+            Self::Diff(command) => {
+                let worker_client = WorkerApiClient::open(context, &command.mailbox).await?;
+                command.run(context, &worker_client).await
+            }
             Self::Check(command) => command.run(context, &open_worker_client().await?).await,
-            Self::Merge(command) => command.run(context, &open_worker_client().await?).await,
+            Self::Merge(command) => {
+                let worker_client = WorkerApiClient::open(context, &command.mailbox).await?;
+                command.run(context, &worker_client).await
+            }
             Self::PullRequest(command) => command.run(context, &open_worker_client().await?).await,
             Self::Discard(command) => command.run(context, &open_worker_client().await?).await,
             Self::Attach(command) => command.run(context, &mut open_worker_client().await?).await,

@@ -91,17 +91,17 @@ impl OutputSettings {
         if self.tty { wrap_prose(self.columns(), prose) } else { prose.to_owned() }
     }
 
-    /// Names one of the person's agents. A pipe keeps the released `me/`.
+    /// Names one of the person's agents. A pipe gets the whole address.
     pub(crate) fn format_own_agent(&self, name: impl std::fmt::Display) -> String {
         format!("{}{name}", if self.tty { "" } else { "me/" })
     }
 
-    /// Names the state of an agent that has ended. A pipe keeps the released word.
+    /// Names the state of an agent that has ended. A pipe gets the word of the JSON.
     pub(crate) const fn ended_state_label(&self) -> &'static str {
         if self.tty { "ended" } else { "kept" }
     }
 
-    /// Names a delivery stage. A pipe keeps the released word.
+    /// Names a delivery stage. A pipe gets the word of the JSON.
     pub(crate) const fn stage_label(&self, stage: Stage) -> &'static str {
         if self.tty { wording::stage_label(stage) } else { stage.as_str() }
     }

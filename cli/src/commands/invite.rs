@@ -107,21 +107,14 @@ impl InviteArgs {
         }
 
         probe::check_rendezvous(&context.home()?).map_err(suggest_address)?;
-        let mut report = self
-            .invitee
-            .create_ticket(context, &context.connect().await?, |_| String::new())
-            .await?;
+        let mut report = self.invitee.create_ticket(context, &context.connect().await?, "").await?;
         if report.json.get("ticket").is_none() {
             return Ok(report);
         }
 
-        let version = token::version_for(report.text.trim_end());
-        report.text.insert_str(
-            0,
-            &format!(
-                "With messaging {version} or later, run \"messaging join -\" and paste this line: "
-            ),
-        );
+        report
+            .text
+            .insert_str(0, "Install messaging, run \"messaging join -\" and paste this line: ");
         if let Some(document) = report.json.as_object_mut() {
             document.insert("line".to_owned(), report.text.trim_end().into());
             document.insert("setup".to_owned(), setup_report.map(|report| report.json).into());

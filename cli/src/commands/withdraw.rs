@@ -106,7 +106,7 @@ fn describe(device: &DeviceWithdrawal) -> &'static str {
             "too late; the message arrived over a day earlier, or an agent has seen it"
         }
         WithdrawalState::OlderVersion => {
-            "runs an older version; if the message reached it, it stays there"
+            "cannot withdraw messages; if the message reached it, it stays there"
         }
         _ if matches!(device.code, Some(Code::NotMember | Code::UnknownDevice)) => {
             "was removed, so it cannot be asked; it may still have the message"

@@ -126,7 +126,9 @@ enum WorkersCommand {
         #[arg(long, short)]
         follow: bool,
     },
+    /// Another name for `messaging diff`
     Diff(DiffArgs),
+    /// Another name for `messaging merge`
     Merge(MergeArgs),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///

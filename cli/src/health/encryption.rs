@@ -25,7 +25,7 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
         return Some(DoctorCheck::warn(ID, message, remedy));
     }
 
-    let upgrade_relay = "ask the relay's operator to run version 0.4.0 or later.";
+    let upgrade_relay = "ask the relay's operator for a relay that stores post-quantum keys.";
     if let Some(device) = encryption.withheld.first() {
         let message = format!(
             "nothing can be sent to {device}, because the relay has not supplied its post-quantum key"
@@ -47,7 +47,6 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
     let Some(listed_devices) = classical_device_chunks.next() else {
         return Some(DoctorCheck::ok(ID, sealing_description + &tls));
     };
-    let version = if status.realm.kind == RealmKind::Directory { "0.4.0" } else { "0.3.0" };
     let more_suffix = if classical_device_chunks.next().is_some() { " and more" } else { "" };
     Some(DoctorCheck::warn(
         ID,
@@ -55,8 +54,6 @@ pub(super) fn check(status: &DaemonStatus) -> Option<DoctorCheck> {
             "{sealing_description}, but not to {}{more_suffix}{tls}",
             listed_devices.join(", ")
         ),
-        format!(
-            "run `messaging identity rotate-enc` there, with version {version} or later, and make a new backup with --with-keys."
-        ),
+        "run `messaging identity rotate-enc` there, and make a new backup with --with-keys.",
     ))
 }

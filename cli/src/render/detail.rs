@@ -37,12 +37,7 @@ pub(crate) fn render_facts(screen: &OutputSettings, detail: &ItemDetail) -> Stri
     let hidden = if screen.tty { FactAudience::Script } else { FactAudience::Person };
     let mut facts = KeyValueList::default();
     for fact in detail.facts.iter().filter(|fact| fact.audience != hidden) {
-        // Scripts know the released labels.
-        let label = match fact.label {
-            "Arrived" if !screen.tty => "Came",
-            "Answer by" if !screen.tty => "Ends",
-            label => label,
-        };
+        let label = fact.label;
         match &fact.value {
             FactValue::Text(text) => facts.add(label, text),
             FactValue::Past(at) => facts.add(label, format_past_time(screen, *at)),

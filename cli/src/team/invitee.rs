@@ -46,12 +46,12 @@ impl InviteeArgs {
         })
     }
 
-    /// Creates the invite. The report's text is the ticket, and its note includes the `instruction` for the version that it needs.
+    /// Creates the invite. The report's text is the ticket, and its note includes the `instruction`.
     pub(crate) async fn create_ticket(
         self,
         context: &CliContext,
         link: &DaemonLink<'_>,
-        instruction: impl FnOnce(&str) -> String,
+        instruction: &str,
     ) -> Result<CliOutput, CliError> {
         if !team::host_wait::confirm_change(context, link).await? {
             return Ok(CliOutput::declined());
@@ -81,7 +81,6 @@ impl InviteeArgs {
         let params = Params { person: self.name, ttl_ms: self.expires };
         let invite_result = link.call::<call::TeamInvite>(&params).await?;
         let ticket = token::add_to_ticket(context, invite_result.ticket.expose())?;
-        let instruction = instruction(token::version_for(&ticket));
         let has_route =
             Pinned::<InviteTicket>::decode(&ticket).is_ok_and(|ticket| ticket.route.is_some());
         let address = if has_route { None } else { team.relay };

@@ -13,11 +13,6 @@ use serde_json::{Map, Value};
 use crate::context::CliContext;
 use crate::error::CliError;
 
-/// The first version that has `messaging join`, and follows a ticket's route.
-const JOIN_VERSION: &str = "0.5.0";
-/// The first version that reads a ticket's token.
-const TOKEN_VERSION: &str = "0.6.0";
-
 // A doc comment would replace the command's help.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct RendezvousTokenArgs {
@@ -89,11 +84,6 @@ pub(crate) fn is_new_in_ticket(home: &Path, ticket: &str) -> bool {
     of_ticket(ticket)
         .zip(servers_of(ticket))
         .is_some_and(|(token, servers)| is_new(home, &token, &servers))
-}
-
-/// Returns the first version that can join with a ticket.
-pub(crate) fn version_for(ticket: &str) -> &'static str {
-    if of_ticket(ticket).is_some() { TOKEN_VERSION } else { JOIN_VERSION }
 }
 
 fn of_ticket(ticket: &str) -> Option<RendezvousToken> {

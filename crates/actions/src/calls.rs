@@ -82,7 +82,7 @@ pub async fn run(
 ) -> Result<String, ActionError> {
     Ok(match act {
         &UserAction::Answer(id, answer) => {
-            let params = AnswerRequest::new(id, answer).into();
+            let params = AnswerRequest::new(id, answer);
             check_delivered(&client.call::<call::RequestAnswer>(&params).await?.undelivered, id)?;
             match answer {
                 Answer::Once => "Allowed.",
@@ -125,7 +125,7 @@ pub async fn run(
         UserAction::ReadRoom(room, up_to) => {
             let mark_read_params =
                 MarkRead { conversation: room.clone(), up_to: *up_to, copies: false, seqs: None };
-            client.call::<call::ConvMarkRead>(&mark_read_params.into()).await?;
+            client.call::<call::ConvMarkRead>(&mark_read_params).await?;
             String::new()
         }
         UserAction::ReadLines(room, seqs) => {
@@ -152,7 +152,7 @@ pub async fn run(
         }
         UserAction::Allow(id, done) => {
             let answer = AnswerApproval::new(*id, true);
-            client.call::<call::ApprovalAnswer>(&answer.into()).await?;
+            client.call::<call::ApprovalAnswer>(&answer).await?;
             done.clone()
         }
         &UserAction::AllowAlways(id) => {
@@ -162,7 +162,7 @@ pub async fn run(
         UserAction::Deny(id, reason, done) => {
             let answer =
                 AnswerApproval { reason: Str::cut(reason), ..AnswerApproval::new(*id, false) };
-            client.call::<call::ApprovalAnswer>(&answer.into()).await?;
+            client.call::<call::ApprovalAnswer>(&answer).await?;
             done.clone()
         }
         UserAction::Stop(name) => {
@@ -207,7 +207,7 @@ pub async fn register_mailbox(
     client: &Client,
     mailbox: &Register,
 ) -> Result<SessionKey, ClientError> {
-    Ok(client.call::<call::SessionRegister>(&mailbox.clone().into()).await?.key)
+    Ok(client.call::<call::SessionRegister>(&mailbox.clone()).await?.key)
 }
 
 /// Sends a text. `key` makes a repeated call send nothing.
@@ -314,7 +314,7 @@ async fn open_mailbox_question(
 
     if question.state == ExchangeState::NeedsApproval {
         let allow = AnswerRequest::new(id, Answer::Once);
-        client.call::<call::RequestAnswer>(&allow.into()).await?;
+        client.call::<call::RequestAnswer>(&allow).await?;
     }
     Ok(question.peer.address)
 }

@@ -51,7 +51,7 @@ pub enum FactValue {
     Future(Ms),
 }
 
-/// Who gets a fact. Scripts keep exactly the rows of the released versions.
+/// Who gets a fact. A script gets ids and the protocol's words, where a person gets a title and everyday words.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FactAudience {
     All,

@@ -95,7 +95,7 @@ impl AttentionItemSummary {
         .typed_as(command)
     }
 
-    /// Returns it as a screen shows it. Scripts keep the released words.
+    /// Returns it as a screen shows it. Scripts get the words that the manual gives for the JSON.
     #[must_use]
     pub fn for_screen(self) -> Self {
         match self.as_question {

@@ -91,7 +91,7 @@ pub fn describe_answer(approval: &Approval, allow: bool) -> String {
 
 /// Lists why a request waits, each reason with a label that says whose words it is.
 pub fn request_reasons(request: &HeldAsk) -> Vec<(&'static str, PeerText)> {
-    let reasons = request.hold;
+    let reasons = &request.hold;
     let labelled = [
         ("Why", reasons.cause.map(|cause| cause.meaning().to_owned())),
         ("Judge", reasons.describe_verdict()),

@@ -1,7 +1,7 @@
 //! Recognises the signals with which one person's linked devices copy their chats.
 //! Spec: §6.8 "Linked devices"
 //!
-//! The released [`Conv`](crate::conv::Conv) has no variant for a signal. So a signal's payload is read without its `conv`,
+//! [`Conv`](crate::conv::Conv) has only the specification's kinds, and signals are our extension. So a signal's payload is read without its `conv`,
 //! and has no [`Meaning`](crate::meaning::Meaning).
 
 use serde_json::{Value, json};

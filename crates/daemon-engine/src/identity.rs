@@ -176,7 +176,7 @@ impl IdentityFile {
             at: pending.at,
             spare: false,
         });
-        // With the earliest time, an older version never publishes it over an admin's rekey.
+        // With the earliest time, it is never published over an admin's rekey.
         let spare_key_json = || {
             self.spare.as_ref().map(|spare| PendingKeyJson {
                 key: to_key_json(spare),

@@ -37,7 +37,6 @@ pub(crate) mod held_sends;
 pub(crate) mod history_links;
 pub(crate) mod idempotency;
 pub(crate) mod inbox;
-pub(crate) mod indexed_text;
 mod item_rules;
 pub(crate) mod judging;
 pub(crate) mod kept_mail;

@@ -159,8 +159,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             found => return found.map(|task| (task.results(), task.peer.person.to_string())),
         }
-        let line =
-            self.call_daemon::<call::ConvLine>(&OneLine { id, copies: false }).await?;
+        let line = self.call_daemon::<call::ConvLine>(&OneLine { id, copies: false }).await?;
         self.check_access(&match line.conversation.clone() {
             Room::Dm(person) => ResolvedToolAddress::Person(person),
             Room::Channel(name) => ResolvedToolAddress::Channel(name),

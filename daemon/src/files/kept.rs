@@ -3,7 +3,7 @@
 //! Spec: §6.10 "Kept files"
 //!
 //! `ID.part` is being written, `ID.kept` is complete, and `ID.sent` is a finished upload, which a chat message
-//! may yet name, or another relay may need. It is empty if there was no room. They are not in `files/`, where an older version would delete them at the relay.
+//! may yet name, or another relay may need. It is empty if there was no room.
 
 use std::fs::{self, File};
 use std::io;

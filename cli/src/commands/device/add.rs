@@ -25,8 +25,6 @@ use crate::{prompt, team};
 
 const MINUTES: u64 = 15;
 const JOIN: &str = "messaging join -";
-/// The command in the JSON. A script may add options of `init` to it, or run it with a version that has no `join`.
-const SCRIPTED_JOIN: &str = "messaging init --join -";
 
 /// Connect another computer of yours
 ///
@@ -207,7 +205,7 @@ async fn invite(
     }
 
     let document = json!({
-        "command": SCRIPTED_JOIN, "ticket": ticket, "inviteId": invite_result.invite_id, "expires": invite_result.expires, "fingerprint": fingerprint,
+        "command": JOIN, "ticket": ticket, "inviteId": invite_result.invite_id, "expires": invite_result.expires, "fingerprint": fingerprint,
     });
     Ok(CliOutput::new(document, format!("{ticket}\n")).with_note(note))
 }

@@ -110,9 +110,7 @@ async fn add(
     let next_step_hint = if is_supported {
         format!("Next: answer prompts on {label}, in `messaging ui` or with `messaging request`.")
     } else {
-        format!(
-            "Next: start the daemon on {label}, in version 0.2.0 or later. It gets no prompt before."
-        )
+        format!("Next: start the daemon on {label}. It gets no prompt before.")
     };
     Ok(CliOutput::of(
         &approver_list,

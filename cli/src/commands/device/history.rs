@@ -107,7 +107,7 @@ async fn list(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, 
     let is_behind = |device: &HistoryLink| {
         matches!(device.state, HistoryLinkState::Waiting | HistoryLinkState::Copying)
     };
-    let note = "To catch up, a device must be online, run version 0.4.0 or later, and have linked this one.";
+    let note = "To catch up, a device must be online and have linked this one.";
     let report = CliOutput::of(&links, table.render(&context.screen));
     Ok(if links.devices.iter().any(is_behind) { report.with_note(note) } else { report })
 }

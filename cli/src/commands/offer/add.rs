@@ -149,7 +149,7 @@ impl OfferAddArgs {
             .filter(|sender| !offer.agents && set_result.outdated.contains(&sender.device))
         {
             context.print_to_stderr(&format!(
-                "Warning: {} has not been seen with version 0.2.0 or later. Until it is upgraded, \
+                "Warning: {} has not shown that it tells agents from its person. Until it does, \
                  its agents can pose as its terminal.\n",
                 device.name
             ));

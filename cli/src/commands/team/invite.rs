@@ -26,11 +26,7 @@ pub(crate) struct TeamInviteArgs {
 impl TeamInviteArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         self.invitee.check_name()?;
-        let instruction = |version: &str| {
-            format!(
-                "\nWith messaging {version} or later, they run `messaging join -` and paste it."
-            )
-        };
+        let instruction = "\nThey run `messaging join -` and paste it.";
         self.invitee.create_ticket(context, &context.connect().await?, instruction).await
     }
 }

@@ -45,6 +45,9 @@ pub(crate) struct DiffArgs {
     /// Show only these files, folders or patterns, as for `git diff`
     #[arg(value_name = "PATH", last = true)]
     paths: Vec<OsString>,
+    /// Use this mailbox
+    #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    pub(crate) mailbox: SessionName,
 }
 
 impl DiffArgs {

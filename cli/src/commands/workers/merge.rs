@@ -46,6 +46,9 @@ pub(crate) struct MergeArgs {
     /// Hand a conflict or a failed check back to the worker; merge its work again afterwards. Without either, merge as usual, unless the work is in review
     #[arg(long)]
     resolve: bool,
+    /// Use this mailbox
+    #[arg(long = "as", value_name = "NAME", default_value = "cli", add = ArgValueCompleter::new(complete::mailboxes))]
+    pub(crate) mailbox: SessionName,
 }
 
 // How `merge` and `pr` make their commits. A doc comment would replace their help.

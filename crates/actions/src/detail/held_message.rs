@@ -90,5 +90,5 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
 
 /// Names everybody who would read it, however many members a channel has.
 fn recipient(held: &HeldAsk) -> String {
-    held.hold.outgoing_to.map(|to| to.one_line(usize::MAX)).unwrap_or_default()
+    held.hold.outgoing_to.as_ref().map(|to| to.one_line(usize::MAX)).unwrap_or_default()
 }

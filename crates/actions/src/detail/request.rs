@@ -65,7 +65,7 @@ impl ItemDetail {
                 detail.add("From", subject);
                 detail.add("Device", held.device).audience = FactAudience::Script;
                 detail.add("For", &held.to);
-                if let Some(recipient) = held.hold.outgoing_to {
+                if let Some(recipient) = &held.hold.outgoing_to {
                     detail.add("Outgoing to", recipient.one_line(400));
                 }
                 detail.add_value("Arrived", FactValue::Past(held.held_at));
@@ -301,8 +301,6 @@ impl DeviceOverview {
     }
 
     fn offer_question(&self, held: &HeldAsk) -> Option<String> {
-        // A daemon that lists no exchanges would accept the answer, and then reject the task.
-        self.attention.exchanges.as_ref()?;
         Some(wording::offer_question(
             &self.names.typeable_name(&held.person),
             self.offers.get(&held.to)?,

@@ -8,7 +8,7 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::methods::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
 use messaging_ipc::methods::people::AgentState;
 use messaging_ipc::shapes::{
-    A2aObject, Direction, HoldCause, InboxItem, InboxStage, RequestView, TaskRole,
+    Direction, HoldCause, InboxStage, RequestView,
 };
 use serde::Serialize;
 
@@ -330,6 +330,7 @@ fn request_summary(overview: &DeviceOverview, request: &RequestView) -> Attentio
             let to = held
                 .hold
                 .outgoing_to
+                .as_ref()
                 .map_or_else(|| overview.own_session_name(&held.to), |to| to.one_line(400));
             let cause = held.hold.cause;
             let note = match cause {

@@ -111,9 +111,7 @@ impl AuditError {
                 "restore the file from a backup, or delete it to start from a snapshot"
             }
             Self::InvalidKey(_) => "give --auditor-key a new path, and the key is created there",
-            Self::NoFeed => {
-                "ask the operator to add this auditor's key to --auditors (relay 0.4.0 or later)"
-            }
+            Self::NoFeed => "ask the operator to add this auditor's key to --auditors",
             Self::MalformedAnswer => "if this lasts, upgrade the auditor and tell the operator",
             Self::ImplausibleTime { .. } => {
                 "check this computer's clock; if it is right, ask the operator to check the relay's"

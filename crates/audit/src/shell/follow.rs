@@ -122,7 +122,7 @@ async fn run_check(
         let answer = link.request_with_retry(&ask).await?;
         let heard = auditor.on_response(answer, clock::wall());
         let audit_outcome = heard.map_err(|failure| match (&ask, failure.code) {
-            // An older relay ignores the frame, until the time for a `hello` expires.
+            // A relay without this extension ignores the frame, until the time for a `hello` expires.
             (AuditRequest::Changes { .. }, Code::Forbidden | Code::Expired) => AuditError::NoFeed,
             (_, code) => AuditError::Refused(code),
         })?;

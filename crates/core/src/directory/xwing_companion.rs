@@ -16,7 +16,7 @@ use crate::keys::{PublicKey, SigningKey};
 use crate::xwing::{MEMBER, XWingKey};
 use crate::{b64, json};
 
-/// The signature's purpose. [`Domain`](crate::domain::Domain) is released, and gains no variant.
+/// The signature's purpose. [`Domain`](crate::domain::Domain) has only the specification's purposes.
 const SIGNATURE_PREFIX: &str = "messaging/1/device-xwing\n";
 const MLKEM_BYTES: usize = 1_184;
 const MARK: u64 = 1 << 24;

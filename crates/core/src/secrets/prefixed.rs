@@ -1,5 +1,5 @@
 //! Matches the tokens that have a known prefix but no kind of their own. They are reported as bearer
-//! tokens, because the list of kinds is released and cannot grow.
+//! tokens, because the specification fixes the list of kinds.
 //! Spec: §8.7
 
 use super::text::{

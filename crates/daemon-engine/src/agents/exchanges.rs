@@ -13,7 +13,6 @@
 //! device has only receipts, presence and replies (`sent`), so it knows less. Both apply the same rule (`state`).
 //! `docs/reference/exchanges.md` lists the states.
 
-mod older_peers;
 mod question;
 mod received;
 mod sent;
@@ -146,8 +145,5 @@ fn status_text(task: &TaskRow) -> String {
 
 /// Returns the delay that a reply or a status message announces.
 fn stated_delay(message: &Value) -> Option<AnswerDelayReason> {
-    match message["metadata"][REPLY_EXTENSION]["delay"].as_str() {
-        Some(name) => AnswerDelayReason::parse(name),
-        None => older_peers::delay_in_words(message),
-    }
+    AnswerDelayReason::parse(message["metadata"][REPLY_EXTENSION]["delay"].as_str()?)
 }

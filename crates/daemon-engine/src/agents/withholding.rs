@@ -12,7 +12,7 @@
 //! after a week.
 //!
 //! A withheld or refused item moves to an ended session with the agent's address. No client can attach to an ended
-//! session, so no IPC method can give the item to the agent, even in an older version of the daemon. The person can
+//! session, so no IPC method can give the item to the agent. The person can
 //! still read it with `messaging log`.
 
 use std::collections::BTreeMap;

@@ -103,11 +103,7 @@ pub(super) fn ask(
         waiter: should_wait.then(|| (call.reply.clone(), cx.mono().plus(wait_ms))),
         notify_at: Some(cx.mono().plus(NOTIFY_MS)),
     });
-    Ok(if should_wait {
-        HandlerResponse::Later
-    } else {
-        HandlerResponse::Now(Decision::None)
-    })
+    Ok(if should_wait { HandlerResponse::Later } else { HandlerResponse::Now(Decision::None) })
 }
 
 /// Whether a worker's permission prompts may wait for an answer. After one times out they may not,

@@ -27,30 +27,20 @@ pub(super) fn search(
         Some(room) => Some(chats::resolve_for_reading(&engine.realm, cx.tx, room)?),
         None => None,
     };
-    let term_sets = chats::fold_query(params.query.as_str());
-    if term_sets.is_empty() {
+    let Some(terms) = chats::fold_query(params.query.as_str()) else {
         return Ok(HandlerResponse::Now(Hits::default()));
-    }
+    };
 
     let limit = params.limit.as_usize();
     let mut rows = Vec::new();
     let mut is_incomplete = false;
     for table in tables {
-        for terms in &term_sets {
-            let (found, has_unscanned) = lines::find(
-                cx.tx,
-                *table,
-                terms,
-                room.as_ref(),
-                limit + 1,
-                ChatScanBudget::ONE_CALL,
-            )?;
-            rows.extend(found);
-            is_incomplete |= has_unscanned;
-        }
+        let (found, has_unscanned) =
+            lines::find(cx.tx, *table, &terms, room.as_ref(), limit + 1, ChatScanBudget::ONE_CALL)?;
+        rows.extend(found);
+        is_incomplete |= has_unscanned;
     }
     rows.sort_by_key(|row| Reverse(row.seq));
-    rows.dedup_by_key(|row| row.seq);
 
     let mut hits = to_hits(&engine.kept_files, cx, rows, limit)?;
     hits.more |= is_incomplete;

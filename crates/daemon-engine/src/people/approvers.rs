@@ -73,7 +73,7 @@ pub(crate) fn is_supported(
     Ok(rows.any(|row| row.body.features.iter().any(|feature| feature.as_str() == FEATURE)))
 }
 
-/// Whether a device may answer prompts. An older daemon may not, because it would let an agent write [`EXTENSION`].
+/// Whether a device may answer prompts. One without the feature may not, because it would let an agent write [`EXTENSION`].
 fn is_approver(rules: &AccessRules<'_>, id: &MachineId) -> Result<bool, StoreError> {
     match rules.realm.device(id) {
         Some(device) if rules.is_own(&device.person) && stored_ids(rules.view)?.contains(id) => {

@@ -69,12 +69,8 @@ pub(crate) const HOSTED_RELAY: &str = "team.hosted_relay";
 pub(crate) const OFFLINE_SINCE: &str = "link.offline_since";
 /// When that absence ended.
 pub(crate) const RETURNED_AT: &str = "link.returned_at";
-/// The sequence number up to which the names of chat messages' files are in the search index.
-pub(crate) const CHAT_FILES_SEQ: &str = "chat.files_seq";
 /// Before a chat table's name, the sequence number up to which its search index has this version's folding.
 pub(crate) const SEARCH_SEQ_PREFIX: &str = "search.12.";
-/// The same for version 0.5.0, which folds fewer dashes.
-pub(crate) const SEARCH_SEQ_PREFIX_11: &str = "search.";
 /// Set while the write-ahead log may hold a deleted message.
 pub(crate) const ERASED: &str = "store.erased";
 /// Set in an upgraded home until the permissions that relied on the guard of tool calls have been taken back.

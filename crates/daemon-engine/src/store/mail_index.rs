@@ -9,7 +9,6 @@ use std::collections::BTreeSet;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, to_db_integer};
-use super::indexed_text;
 
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
 /// The maximum messages and bytes indexed in one step.
@@ -26,7 +25,7 @@ fn indexed_up_to(view: &StoreReader<'_>, table: &str) -> Result<i64, StoreError>
     Ok(view.row(&sql, [CURRENT_MARK], |row| row.get(0))?.unwrap_or(0))
 }
 
-/// Empties an index to which an older version has added. Replacing single entries would start a scrubbing at every step.
+/// Migrates an index that has entries with an earlier folding, by emptying it. Replacing single entries would start a scrubbing at every step.
 fn clear_if_outdated(tx: &mut StoreTx<'_>, table: &str) -> Result<(), StoreError> {
     let sql = format!("SELECT rowid FROM {table}_found ORDER BY rowid DESC LIMIT 1");
     let last_entry: i64 = tx.row(&sql, (), |row| row.get(0))?.unwrap_or(0);
@@ -58,7 +57,8 @@ pub(crate) fn index_next_batch(
             let rowid = columns.row_id()?;
             let message = columns.text().unwrap_or_default();
             bytes += message.len();
-            let text = indexed_text::with_both_folds(&text_of(&message), str::to_lowercase);
+            // The tokenizer stops at a NUL.
+            let text = messaging_core::search::fold(&text_of(&message).replace('\0', " "));
             texts.push((rowid, format!("{text}\n\n{CURRENT_MARK}")));
             Ok(bytes < most_bytes)
         })?;

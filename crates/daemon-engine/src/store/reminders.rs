@@ -86,7 +86,7 @@ pub(crate) enum AnswerDelayReason {
 impl AnswerDelayReason {
     pub(crate) const ALL: [Self; 3] = [Self::Failure, Self::Background, Self::Approval];
 
-    /// Returns the notice for the sender. Versions before 0.6.0 recognise the words, so they must not change.
+    /// Returns the notice for the sender.
     pub(crate) const fn notice(self) -> &'static str {
         match self {
             Self::Failure => {

@@ -65,7 +65,7 @@ pub(crate) fn take_fresh_questions(tx: &mut StoreTx<'_>) -> Result<Vec<InboxRow>
     Ok(questions)
 }
 
-/// Marks the shares as running. An older version takes them for closed windows.
+/// Marks the shares as running.
 pub(crate) fn mark_live(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let sql = "UPDATE sessions SET kept_at = NULL, dormant = 0
                WHERE share IS NOT NULL AND closed_at IS NULL AND kept_at IS NOT NULL";

@@ -225,7 +225,7 @@ pub(crate) fn clear(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     tx.execute("DELETE FROM unconfirmed", ()).map(drop)
 }
 
-/// Takes over from an older version: the changes that it tracked, and the envelopes that it took out of the outbox.
+/// Migrates the channel changes that an earlier schema tracked, and marks the envelopes that have left the outbox.
 pub(crate) fn adopt_older(tx: &mut StoreTx<'_>) -> Result<(), StoreError> {
     let sql = format!(
         "INSERT OR IGNORE INTO unconfirmed ({COLUMNS}, state, tried_at, content)

@@ -121,7 +121,7 @@ pub(crate) fn end_rest(tx: &mut StoreTx<'_>, session: SessionId) -> Result<(), S
     tx.execute(sql, params![session.0]).map(drop)
 }
 
-/// Adds the observed facts to a stored result. Older versions ignore the field.
+/// Adds the observed facts to a stored result.
 pub(crate) fn set_observed(
     tx: &mut StoreTx<'_>,
     session: SessionId,

@@ -355,7 +355,5 @@ fn mail_is_found_in_any_spelling_after_an_older_version_has_indexed_it() {
                 "{query}"
             );
         }
-        let in_both_forms = engines.count(0, "SELECT count(*) FROM inbox_found('aße AND sse')");
-        assert_eq!(usize::try_from(in_both_forms), Ok(total));
     }
 }

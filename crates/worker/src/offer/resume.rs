@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use messaging_ipc::methods::offer::ListOfferTasks;
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_harness::table::Harness;
 use messaging_ipc::call;
+use messaging_ipc::methods::offer::ListOfferTasks;
 use messaging_ipc::methods::offer::OfferTask;
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::shapes::Worker;
@@ -45,7 +45,15 @@ impl OfferServer<'_> {
 
         // A task's worker is found by name, so only one open task may have that name.
         let key_params = KeyOnly { key: self.offer.key.clone() };
-        for other in self.client.call::<call::OfferTasks>(&ListOfferTasks { key: key_params.key, worktree: self.offer.worktree }).await?.started {
+        for other in self
+            .client
+            .call::<call::OfferTasks>(&ListOfferTasks {
+                key: key_params.key,
+                worktree: self.offer.worktree,
+            })
+            .await?
+            .started
+        {
             if self.worker_name(&other).await? == worker.name {
                 return Ok(Err(BUSY));
             }

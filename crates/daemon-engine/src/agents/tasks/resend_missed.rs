@@ -1,4 +1,4 @@
-//! Resends the updates and cancels that a task's other side missed, as after a restore or a downgrade.
+//! Resends the updates and cancels that a task's other side missed, as after a restore.
 //! Spec: §6.3
 //!
 //! Without them, a requester would wait for ever, and an executor would go on with a canceled task.

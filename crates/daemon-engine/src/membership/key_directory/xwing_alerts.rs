@@ -22,7 +22,7 @@ pub(super) fn alert_downgrades(
         .filter_map(|device| engine.realm.device(&device.machine));
     for device in current.filter(|device| !device.is_marked) {
         let text = format!(
-            "{} lost its post-quantum key: it published a classical key, as an older version does. `messaging doctor` shows whether it has a new one.",
+            "{} lost its post-quantum key: it published a classical key. `messaging doctor` shows whether it has a new one.",
             engine.realm.describe_device(device)
         );
         set_alert(engine, cx, format!("classical_{}", device.enc), Some(text))?;
@@ -39,7 +39,7 @@ pub(super) fn update_for_person(
     let text = engine.realm.lacks_companion(person).then(|| {
         let name = engine.realm.profile(person).email.map_or(person.to_string(), |email| email.one_line(254));
         format!(
-            "Nothing can be sent to {name}, and their mail waits, because the relay has not supplied their post-quantum key. Ask its operator to run version 0.4.0 or later."
+            "Nothing can be sent to {name}, and their mail waits, because the relay has not supplied their post-quantum key. Ask its operator for a relay that stores such keys."
         )
     });
     set_alert(engine, cx, format!("xwing_{person}"), text)

@@ -226,7 +226,7 @@ pub(crate) fn send_channels_to_device(
 }
 
 /// Sends a channel's record to a member's device that refused a message because it does not know
-/// the channel. The device missed the record when it joined, because of an old version or a rate
+/// the channel. The device missed the record when it joined, for example because of a rate
 /// limit.
 pub(super) fn resend_record(
     engine: &mut DaemonEngine,

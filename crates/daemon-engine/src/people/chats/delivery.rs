@@ -347,7 +347,7 @@ fn note_undelivered_change(
     let reason = match person_copies.find_map(|copy| copy.code) {
         None => "expired",
         Some(Code::Forbidden) => {
-            "forbidden (before version 0.5.0, a former member can be added again only after eight days)"
+            "forbidden (some devices let a former member be added again only after eight days)"
         }
         Some(code) => code.as_str(),
     };

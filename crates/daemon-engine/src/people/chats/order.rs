@@ -25,7 +25,7 @@ pub(super) fn after_newest(
     Ok(newest.map_or(time, |newest| time.max(newest.plus(1))))
 }
 
-/// Returns a payload's `at`, within the limits that its envelope's date sets. Older versions send none.
+/// Returns a payload's `at`, within the limits that its envelope's date sets. A peer that follows only the specification sends none.
 pub(crate) fn stated_time(payload: &Value, sent_at: Ms) -> Option<Ms> {
     payload["at"].as_u64().map(|at| Ms(at).clamp(sent_at.minus(RESEND_MS), sent_at.plus(AHEAD_MS)))
 }

@@ -28,7 +28,7 @@ use crate::store::rooms::RoomKey;
 use crate::store::{channel_members, channel_removals, channels};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
-/// The members of a channel's `conv` that versions before 0.4.0 ignore.
+/// The members of a channel's `conv` that the specification lacks.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct MemberListHint {
@@ -64,7 +64,7 @@ impl MemberListHint {
         })
     }
 
-    /// Reads a payload's hint. An invalid one counts as none, as in older versions.
+    /// Reads a payload's hint. An invalid one counts as none, as for a peer that ignores hints.
     pub(crate) fn read(payload: &Value) -> Self {
         json::decode(&payload["conv"]).unwrap_or_default()
     }

@@ -1,5 +1,5 @@
 //! Keeps outgoing mail that the judge held, or that a snapshot had not sent, until the person answers. It waits among the requests and
-//! not in the outbox, so that neither a later setting nor an older daemon sends it.
+//! not in the outbox, so that no later setting sends it.
 //! Spec: §11 "Pre-filter and judge"
 
 use messaging_core::code::Code;

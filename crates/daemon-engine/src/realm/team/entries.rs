@@ -111,10 +111,7 @@ fn alert_downgrade(
         return Ok(());
     };
     let (source, why) = if entry.by() == machine {
-        (
-            format!("classical_{}", entry.seq()),
-            "it published a classical key, as an older version does",
-        )
+        (format!("classical_{}", entry.seq()), "it published a classical key")
     } else {
         (
             format!("revoked_{machine}"),

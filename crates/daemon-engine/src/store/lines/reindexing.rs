@@ -1,7 +1,5 @@
-//! Replaces the index entries that an older version has written, in small steps.
+//! Migrates the index entries of chat messages to today's folding, in small steps.
 //! Spec: §8.8
-//!
-//! Every message is checked once, in order, so this also covers those that arrive during a downgrade.
 
 use messaging_store::{StoreError, StoreTx, params};
 
@@ -50,16 +48,6 @@ pub(crate) fn reindex_next_batch(
         }
         let Some(last_seq) = last_seq else { continue };
         kv::set(tx, &progress_key, &last_seq.to_string())?;
-
-        // Otherwise an older version would index these messages in its own way again.
-        kv::set(
-            tx,
-            &format!("{}{}", kv::SEARCH_SEQ_PREFIX_11, table.name()),
-            &last_seq.to_string(),
-        )?;
-        if *table == ChatTable::Originals {
-            kv::set(tx, kv::CHAT_FILES_SEQ, &last_seq.to_string())?;
-        }
     }
     Ok(has_more)
 }

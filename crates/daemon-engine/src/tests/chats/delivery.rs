@@ -196,7 +196,7 @@ fn re_adding_a_former_member_too_soon_reports_the_waiting_period() {
     answers(&mut engines, BOB_PHONE, "rejected", Some("forbidden"));
     assert_eq!(
         texts(&mut engines, ALICE, "channel:ops")[1],
-        "#ops reached no device of bob: forbidden (before version 0.5.0, a former member can be added again only after eight days)"
+        "#ops reached no device of bob: forbidden (some devices let a former member be added again only after eight days)"
     );
 }
 

@@ -220,7 +220,7 @@ fn record_answer(
     device: &MachineId,
     refusal: Option<Code>,
 ) -> Result<(), StoreError> {
-    // An older version would have confirmed the mail before it refused the signal.
+    // A peer without withdrawals would have confirmed the mail before it refused the signal.
     let is_gone = |mail: SentRow| {
         refusal.is_none()
             || (refusal == Some(Code::InvalidRequest) && mail.stage == Stage::Accepted)

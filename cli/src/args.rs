@@ -7,8 +7,10 @@ use clap::error::ErrorKind;
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser};
 
 use crate::commands::CliCommand;
-use crate::globals::GlobalArgs;
-use crate::{input, reference, screen};
+use crate::help::reference;
+use crate::input;
+use crate::invocation::globals::GlobalArgs;
+use crate::terminal::screen;
 
 /// End-to-end encrypted messaging for coding agents and the people who run them
 ///
@@ -51,7 +53,7 @@ pub(crate) struct CliArgs {
 /// Builds the full clap definition, with help from the doc comments.
 pub(crate) fn build_clap_command() -> clap::Command {
     let width = screen::help_width();
-    crate::groups::with_everyday(
+    crate::help::groups::with_everyday(
         reference::with_help(input::with_readers(CliArgs::command()), width),
         width,
     )

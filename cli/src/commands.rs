@@ -69,14 +69,15 @@ use std::ffi::OsString;
 
 use clap::{Args as _, Subcommand};
 
+use crate::agents::workers::caller::WorkerApiClient;
 use crate::args::{build_clap_command, parse};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::reference::SiblingProgramsFn;
-use crate::render::CliOutput;
-use crate::workers::caller::WorkerApiClient;
-use crate::{access, usage};
+use crate::help::reference::SiblingProgramsFn;
+use crate::invocation::access;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::CliOutput;
+use crate::usage;
 
 /// A function that adds a command's arguments or subcommands to its clap definition.
 type ClapAugmentFn = fn(clap::Command) -> clap::Command;

@@ -21,13 +21,16 @@ use messaging_ipc::shapes::{ChatLine, RealmKind};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
-use crate::environment::CliEnvironment;
+use crate::computer::control;
 use crate::error::CliError;
-use crate::globals::GlobalArgs;
-use crate::render::{self, KeyValueList};
-use crate::screen::OutputSettings;
-use crate::screen::wrap_for_stderr;
-use crate::{access, control, progress, prompt, remedy};
+use crate::invocation::access;
+use crate::invocation::environment::CliEnvironment;
+use crate::invocation::globals::GlobalArgs;
+use crate::remedy;
+use crate::terminal::render::{self, KeyValueList};
+use crate::terminal::screen::OutputSettings;
+use crate::terminal::screen::wrap_for_stderr;
+use crate::terminal::{progress, prompt};
 
 /// The default timeout for the daemon's response.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -374,7 +377,9 @@ impl DaemonLink<'_> {
 
     /// Returns a person's name as it is typed, and safe for a terminal.
     pub(crate) async fn fetch_name(&self, person: &messaging_core::ids::PersonId) -> String {
-        crate::render::safe_line(&self.fetch_display_names(person).await.typeable_name(person))
+        crate::terminal::render::safe_line(
+            &self.fetch_display_names(person).await.typeable_name(person),
+        )
     }
 
     /// Whether this home is in a key directory. The result is cached.

@@ -12,9 +12,10 @@ use messaging_ipc::shapes::Cause;
 use messaging_runtime::files::PathError;
 use serde_json::json;
 
-use crate::access::OWN_TERMINAL;
 use crate::exit::CliExitCode;
-use crate::{remedy, render};
+use crate::invocation::access::OWN_TERMINAL;
+use crate::remedy;
+use crate::terminal::render;
 
 /// Why a command failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,7 +129,7 @@ impl CliError {
             let error = json!({"error": {"code": self.code, "message": message, "remedy": remedy}});
             render::format_json(&error, false) + "\n"
         } else {
-            crate::screen::wrap_for_stderr(&format!(
+            crate::terminal::screen::wrap_for_stderr(&format!(
                 "{}\n{}\n",
                 render::safe_line(&message),
                 render::safe_line(&remedy)

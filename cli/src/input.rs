@@ -5,8 +5,13 @@
 //! The parsers for single values are in [`messaging_core::input`]; those for dates and pasted
 //! tickets are here.
 
+pub(crate) mod address;
+pub(crate) mod body;
+pub(crate) mod candidates;
 mod date;
+pub(crate) mod item;
 mod pasted;
+pub(crate) mod typo;
 
 use std::any::TypeId;
 use std::ffi::OsString;
@@ -20,8 +25,6 @@ use messaging_core::ids::{ChannelName, GroupName, Label, RosterPerson, SessionNa
 use messaging_core::input;
 use messaging_harness::table::Harness;
 use messaging_runtime::variables;
-
-use crate::address;
 
 pub(crate) use date::{deadline, parse_since};
 pub(crate) use pasted::{PastedInput, read_card};

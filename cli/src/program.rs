@@ -10,14 +10,16 @@ use messaging_runtime::log::diagnostics;
 use crate::args::{build_clap_command, parse};
 use crate::commands::CliCommand;
 use crate::context::CliContext;
-use crate::environment::CliEnvironment;
 use crate::error::{CliError, ErrorFormat};
-use crate::event_loop::build_runtime;
 use crate::exit::CliExitCode;
-use crate::reference::SiblingProgramsFn;
-use crate::render::CliOutput;
-use crate::screen::OutputSettings;
-use crate::{access, input, shell_completion, usage};
+use crate::help::reference::SiblingProgramsFn;
+use crate::help::shell_completion;
+use crate::invocation::access;
+use crate::invocation::environment::CliEnvironment;
+use crate::invocation::event_loop::build_runtime;
+use crate::terminal::render::CliOutput;
+use crate::terminal::screen::OutputSettings;
+use crate::{input, usage};
 
 /// The output of `--version`, identical to clap's. Hosts and scripts use it to probe for the
 /// program, so it skips building the parser.

@@ -251,7 +251,6 @@ pub(crate) const fn explain_relay_failure(
             "the relay is missing roster entries; mail is queued until the team's members restore them",
             "wait a minute; if this continues, ask the relay's operator to update it or to restore the team.",
         ),
-        _ => ("relay_unavailable", "the relay cannot be reached", for_code(Code::RelayUnavailable)),
     }
 }
 

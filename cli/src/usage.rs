@@ -9,11 +9,11 @@ use std::num::ParseIntError;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use messaging_core::code::Failure;
 
+use crate::agents::workers::launch::STRAY_WORD_REMEDY;
 use crate::args;
 use crate::error::{CliError, ErrorFormat};
 use crate::exit::CliExitCode;
-use crate::typo::{is_name, quote_if_name, suggest_command, visible_subcommands};
-use crate::workers::launch::STRAY_WORD_REMEDY;
+use crate::input::typo::{is_name, quote_if_name, suggest_command, visible_subcommands};
 
 /// Prints help, the version, or a usage error.
 pub(crate) fn print_clap_error(error: &clap::Error, args: &[OsString]) -> CliExitCode {

@@ -12,7 +12,7 @@ pub(super) use self::read::with_mail_of;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// List your agents and read their conversations
 ///

@@ -4,14 +4,15 @@
 use clap_complete::ArgValueCompleter;
 use messaging_ipc::methods::held::DraftBasis;
 
-use crate::answering::held::HeldMessage;
-use crate::answering::question::WaitingQuestion;
-use crate::answering::review;
-use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, truncate_to_width};
-use crate::{complete, prompt, screen};
+use crate::help::complete;
+use crate::input::body::{self, TextPurpose};
+use crate::mail::answering::held::HeldMessage;
+use crate::mail::answering::question::WaitingQuestion;
+use crate::mail::answering::review;
+use crate::terminal::render::{CliOutput, truncate_to_width};
+use crate::terminal::{prompt, screen};
 
 /// Answer a colleague's question, or have a draft written
 ///

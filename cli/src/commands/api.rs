@@ -13,10 +13,10 @@ use messaging_ipc::request::GRANT_BYTES;
 use messaging_runtime::files::PathError;
 use serde_json::{Map, Value};
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Call a daemon method and print its result
 ///

@@ -10,14 +10,14 @@ use messaging_ipc::methods::device::{Approve as Params, ApproveAsk, ApprovePrevi
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::Sas;
 
-use crate::account::sign_in;
 use crate::context::CliContext;
-use crate::devices::{device_kind_name, history};
 use crate::error::CliError;
 use crate::input::PastedInput;
-use crate::prompt;
-use crate::render::{CliOutput, KeyValueList};
-use crate::screen::TextStyle;
+use crate::people::account::sign_in;
+use crate::people::devices::{device_kind_name, history};
+use crate::terminal::prompt;
+use crate::terminal::render::{CliOutput, KeyValueList};
+use crate::terminal::screen::TextStyle;
 
 /// Approve another of your devices, using the link that it shows
 ///
@@ -45,7 +45,7 @@ pub(crate) struct ApproveArgs {
 impl ApproveArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let pasted_link = match self.link.as_deref() {
-            Some(text) if text.parse::<crate::item::PendingRequestRef>().is_ok() => {
+            Some(text) if text.parse::<crate::input::item::PendingRequestRef>().is_ok() => {
                 let error_message =
                     "`approve` takes the link of a new device, and this looks like a request's id";
                 return Err(CliError::usage(

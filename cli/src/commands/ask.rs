@@ -10,18 +10,18 @@ use messaging_core::{b64, random};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::terminal;
 
-use crate::address::person::to_colleagues_mailbox;
-use crate::address::starting::parse_starting_agent;
-use crate::address::suggest::agent_required_error;
-use crate::asking::parse_wait_duration;
-use crate::asking::{self, AskWaitRules};
-use crate::body::{self, TextPurpose};
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
-use crate::sending::{MailOrTask, MessageArgs};
+use crate::help::complete;
+use crate::input::address::person::to_colleagues_mailbox;
+use crate::input::address::starting::parse_starting_agent;
+use crate::input::address::suggest::agent_required_error;
+use crate::input::body::{self, TextPurpose};
+use crate::mail::asking::parse_wait_duration;
+use crate::mail::asking::{self, AskWaitRules};
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::{MailOrTask, MessageArgs};
+use crate::terminal::render::CliOutput;
 
 /// Ask a person or an agent a question and wait for the answer
 ///

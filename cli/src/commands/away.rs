@@ -6,10 +6,10 @@ use messaging_ipc::methods::activity::SetAway;
 use messaging_ipc::params::Nothing;
 use serde_json::json;
 
+use crate::computer::protected_folders::FolderAccessRequest;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::protected_folders::FolderAccessRequest;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Make Codex windows and headless runs wait for your answer to a permission prompt
 ///

@@ -11,7 +11,7 @@ mod show;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Create and manage group chats
 ///

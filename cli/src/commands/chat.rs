@@ -12,16 +12,16 @@ use messaging_ipc::methods::conv::{ListConversations, MarkRead};
 use messaging_ipc::scalars::{Count, Target};
 use messaging_ipc::shapes::ConversationView;
 
-use crate::address::CliRecipient;
-use crate::address::suggest::suggest_teammate;
-use crate::chat_view::ChatViewArgs;
-use crate::complete;
 use crate::context::CliContext;
-use crate::conversations::list_conversations;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::TextStyle;
-use crate::sending::unknown::suggest_channel;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::address::suggest::suggest_teammate;
+use crate::mail::chat_view::ChatViewArgs;
+use crate::mail::conversations::list_conversations;
+use crate::mail::sending::unknown::suggest_channel;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::TextStyle;
 
 /// List conversations, show one, or chat interactively (--follow)
 ///
@@ -86,9 +86,12 @@ async fn mark_all_read(context: &CliContext, with: Option<&str>) -> Result<CliOu
     };
     if let Some(room) = &only {
         // This marks nothing, but refuses an unknown conversation.
-        link.call::<call::ConvMarkRead>(
-            &MarkRead { conversation: room.clone(), up_to: 0, copies: true, seqs: None }.into(),
-        )
+        link.call::<call::ConvMarkRead>(&MarkRead {
+            conversation: room.clone(),
+            up_to: 0,
+            copies: true,
+            seqs: None,
+        })
         .await?;
     }
 

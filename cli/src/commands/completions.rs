@@ -4,8 +4,8 @@
 use clap::ValueEnum;
 
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::shell_completion;
+use crate::help::shell_completion;
+use crate::terminal::render::CliOutput;
 
 /// Print a script that completes commands, flags, names and ids in a shell
 ///

@@ -9,7 +9,7 @@ mod unset;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Show, change and check the daemon's settings
 ///

@@ -7,7 +7,7 @@ mod request;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// List agents and people with their addresses, and request contact
 ///

@@ -12,7 +12,7 @@ mod uninstall;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Start, stop and inspect this device's daemon
 ///

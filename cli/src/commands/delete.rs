@@ -10,12 +10,12 @@ use messaging_ipc::methods::deletion::{ClearChat, Deletion, FoundKind, FoundMess
 use messaging_ipc::methods::people;
 use messaging_ipc::shapes::LineState;
 
-use crate::address::CliRecipient;
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::item::MailboxItemRef;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::item::MailboxItemRef;
+use crate::terminal::render::CliOutput;
 
 /// Delete a message or a chat's messages from this device
 ///
@@ -90,7 +90,7 @@ async fn is_undelivered(link: &DaemonLink<'_>, message: &FoundMessage) -> bool {
     let id = message.id;
     match message.kind {
         FoundKind::Chat => {
-            let line = link.call::<call::ConvLine>(&OneLine { id, copies: false }.into()).await;
+            let line = link.call::<call::ConvLine>(&OneLine { id, copies: false }).await;
             line.is_ok_and(|line| matches!(line.state, Some(LineState::Sent | LineState::Held)))
         }
         FoundKind::Mail => {

@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use crate::context::CliContext;
 use crate::demo::{self, DemoScript};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Watch a colleague ask why you changed a line, and get the answer
 ///

@@ -12,7 +12,7 @@ mod status;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Add, list and remove your devices
 ///

@@ -5,14 +5,14 @@ use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
 use messaging_core::input;
 
-use crate::address::CliRecipient;
-use crate::address::suggest::suggest_teammate;
-use crate::chat_view::ChatViewArgs;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::sending::MessageArgs;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::address::suggest::suggest_teammate;
+use crate::mail::chat_view::ChatViewArgs;
+use crate::mail::sending::MessageArgs;
+use crate::terminal::render::CliOutput;
 
 /// Send or read direct messages
 ///

@@ -5,13 +5,13 @@ mod fix;
 
 use serde_json::{Value, json};
 
-use crate::account::staging;
+use crate::computer::health::{DoctorCheck, DoctorCheckStatus, run_checks};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::health::{DoctorCheck, DoctorCheckStatus, run_checks};
-use crate::pager;
-use crate::render::CliOutput;
+use crate::people::account::staging;
+use crate::terminal::pager;
+use crate::terminal::render::CliOutput;
 
 /// Find problems in this device's setup, and suggest a fix
 ///

@@ -7,11 +7,11 @@ use messaging_ipc::call;
 use messaging_ipc::methods::identity::{Erase as Params, ErasePreview, Erased};
 use messaging_ipc::shapes::LoginState;
 
-use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::prompt;
-use crate::render::{CliOutput, KeyValueList};
+use crate::people::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
+use crate::terminal::prompt;
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Permanently erase your account from the directory
 ///

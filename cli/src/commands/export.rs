@@ -25,12 +25,13 @@ use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::A2aObject;
 use serde_json::json;
 
-use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
-use crate::{complete, input};
+use crate::help::complete;
+use crate::input;
+use crate::input::address::CliRecipient;
+use crate::terminal::render::CliOutput;
 use folder::{ExportFileWriter, ExportFolder};
 use manifest::ExportManifest;
 
@@ -153,7 +154,7 @@ impl ExportArgs {
             )
             .await?;
         if manifest.messages == 0 {
-            crate::address::check_known(&link, peer_filter.as_ref()).await?;
+            crate::input::address::check_known(&link, peer_filter.as_ref()).await?;
         }
 
         writers.finish(&mut manifest)?;
@@ -193,8 +194,12 @@ async fn download_attachments(
         for entry in
             save::plan_files(&A2aObject::of_parts(files.iter().map(|file| file.to_part().into())))?
         {
-            match crate::files::save_in(context, folder.open_subfolder(id.as_str())?, vec![entry])
-                .await
+            match crate::mail::files::save_in(
+                context,
+                folder.open_subfolder(id.as_str())?,
+                vec![entry],
+            )
+            .await
             {
                 Err(fault) if matches!(fault.code, Code::NotFound | Code::BadSignature) => context
                     .print_to_stderr(&format!("Not exported from {id}: {}.\n", fault.message)),

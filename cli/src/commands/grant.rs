@@ -10,7 +10,7 @@ mod simple;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Allow, trust, mute or block people and channels
 ///

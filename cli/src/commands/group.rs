@@ -9,11 +9,11 @@ use messaging_ipc::methods::group::{ChangeGroup, GroupAction};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::scalars::List;
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::help::complete;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// Group your agents, to send one message to all of them
 ///

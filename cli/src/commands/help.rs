@@ -4,7 +4,7 @@
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Print the help of a command
 ///
@@ -25,14 +25,14 @@ impl HelpArgs {
     pub(crate) fn run(self, mut root: clap::Command) -> Result<CliOutput, CliError> {
         let is_all = self.command == ["all"];
         if is_all {
-            root = crate::groups::with_groups(root, crate::screen::help_width());
+            root = crate::help::groups::with_groups(root, crate::terminal::screen::help_width());
         }
         root.build();
 
         let mut command = &root;
         let names = if is_all { &[] } else { self.command.as_slice() };
         for name in names {
-            command = crate::typo::find_subcommand(command, name)?;
+            command = crate::input::typo::find_subcommand(command, name)?;
         }
         let text = command.clone().render_help().to_string();
         Ok(CliOutput::new(json!({"help": text}), text))

@@ -7,7 +7,7 @@ pub(in crate::commands) mod show;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Show and manage this device's keys
 ///

@@ -11,15 +11,15 @@ use messaging_ipc::methods::inbox::ListItems;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{InboxItem, InboxStage, TaskOrMessage};
 
-use crate::account::staging;
-use crate::complete;
+use crate::computer::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
-use crate::screen::TextStyle;
-use crate::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
-use crate::untrusted::author;
+use crate::help::complete;
+use crate::mail::mailbox::CliMailbox;
+use crate::people::account::staging;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
+use crate::terminal::screen::TextStyle;
+use crate::terminal::untrusted::author;
 
 /// List the messages that agents sent to you, newest first
 ///
@@ -64,7 +64,7 @@ impl InboxArgs {
         let names = link.fetch_display_names(&page.items).await;
         for item in &page.items {
             let question =
-                crate::item::fetch_question(context, &link, &list_params.key, item).await;
+                crate::input::item::fetch_question(context, &link, &list_params.key, item).await;
             // A reply to the person's own answer is no answer itself.
             let question_text =
                 question.filter(|sent| !sent.is_persons_answer()).map(|sent| sent.text());

@@ -21,26 +21,27 @@ use messaging_ipc::shapes::DaemonStatus;
 use messaging_runtime::files::{self, IoResultExt as _};
 use serde_json::json;
 
-use crate::config_file::ConfigFile;
+use crate::computer::config_file::ConfigFile;
+use crate::computer::control::startup::DaemonStartupPlan;
+use crate::computer::harness_setup::describe_other_accounts;
+use crate::computer::health;
+use crate::computer::health::platform::{LOCAL_HOME, shared_home_warning};
+use crate::computer::home::inventory::HomeFileInventory;
+use crate::computer::home::{keyring, switch};
+use crate::computer::network::NetworkVariablesPlan;
+use crate::computer::status_report::PERSONAL;
 use crate::context::CliContext;
-use crate::control::startup::DaemonStartupPlan;
-use crate::devices::confirming::ConfirmDevicesArgs;
-use crate::devices::history;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::harness_setup::describe_other_accounts;
-use crate::health::platform::{LOCAL_HOME, shared_home_warning};
-use crate::home::inventory::HomeFileInventory;
-use crate::home::{keyring, switch};
-use crate::mailbox::CliMailbox;
-use crate::network::NetworkVariablesPlan;
-use crate::prompt::plan;
-use crate::render::{self, CliOutput, KeyValueList, path};
-use crate::status_report::PERSONAL;
-use crate::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
-use crate::team::token::RendezvousTokenArgs;
-use crate::team::{reach, relay};
-use crate::{health, history_retention};
+use crate::mail::mailbox::CliMailbox;
+use crate::people::devices::confirming::ConfirmDevicesArgs;
+use crate::people::devices::history;
+use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
+use crate::people::team::token::RendezvousTokenArgs;
+use crate::people::team::{reach, relay};
+use crate::terminal::prompt::plan;
+use crate::terminal::render::{self, CliOutput, KeyValueList, path};
+use crate::why::history_retention;
 use harnesses::InitHarnessPlan;
 
 /// Set up everything: the daemon, a team, and your coding agents
@@ -115,7 +116,7 @@ impl InitArgs {
         let token = self.token.read_for_route(self.route.as_ref())?;
         let servers = self.route.as_ref().map(|route| &route.rendezvous);
         if !self.steps.explain {
-            crate::team::token::save(context, token.as_ref(), servers)?;
+            crate::people::team::token::save(context, token.as_ref(), servers)?;
         }
 
         let options = InitTeamOptions {

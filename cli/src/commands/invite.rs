@@ -6,16 +6,15 @@ use messaging_core::ids::{Label, RosterPerson};
 use messaging_runtime::hosting::HostedRelayConfig;
 
 use super::init::InitStepsArgs;
+use crate::computer::control::logout;
+use crate::computer::control::startup::DaemonStartupPlan;
 use crate::context::CliContext;
-use crate::control::logout;
-use crate::control::startup::DaemonStartupPlan;
 use crate::error::CliError;
-use crate::prompt::plan::{confirm_briefly, explain};
-use crate::render::CliOutput;
-use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
-use crate::team::invitee::InviteeArgs;
-use crate::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
-use crate::team::token;
+use crate::people::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
+use crate::people::team::invitee::InviteeArgs;
+use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
+use crate::terminal::prompt::plan::{confirm_briefly, explain};
+use crate::terminal::render::CliOutput;
 
 /// Invite a colleague on any network, with one line that you send them
 ///

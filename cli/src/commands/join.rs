@@ -5,10 +5,10 @@ use messaging_core::ids::Label;
 
 use super::init::InitStepsArgs;
 use crate::context::CliContext;
-use crate::devices::confirming::ConfirmDevicesArgs;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team::membership::{InitTeamOptions, ParsedInviteTicket};
+use crate::people::devices::confirming::ConfirmDevicesArgs;
+use crate::people::team::membership::{InitTeamOptions, ParsedInviteTicket};
+use crate::terminal::render::CliOutput;
 
 /// Join a team with an invitation, and set up this device and your coding agents
 ///

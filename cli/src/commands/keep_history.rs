@@ -5,12 +5,12 @@ use messaging_core::code::Code;
 use messaging_harness::setup::retention::{DEFAULT_DAYS, KEPT_DAYS, RetentionRule};
 use serde_json::json;
 
+use crate::computer::harness_setup::errors::to_cli_error;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::harness_setup::errors::to_cli_error;
-use crate::history_retention;
-use crate::render::CliOutput;
-use crate::render::path::display_path;
+use crate::terminal::render::CliOutput;
+use crate::terminal::render::path::display_path;
+use crate::why::history_retention;
 
 /// Keep Claude Code's conversations for a year
 ///

@@ -10,17 +10,17 @@ use messaging_ipc::methods::device::{Link as Params, Linked};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus};
 
-use crate::account::realm::ensure_joined;
-use crate::account::sign_in::describe_identity;
-use crate::account::staging::SignInStep;
 use crate::context::CliContext;
-use crate::devices::inviter::InvitingDevice;
-use crate::devices::{DeviceLabelArgs, history};
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::qr;
-use crate::render::{CliOutput, KeyValueList, format_future_time, safe_line};
-use crate::screen::{self, OutputSettings};
+use crate::mail::mailbox::CliMailbox;
+use crate::people::account::realm::ensure_joined;
+use crate::people::account::sign_in::describe_identity;
+use crate::people::account::staging::SignInStep;
+use crate::people::devices::inviter::InvitingDevice;
+use crate::people::devices::{DeviceLabelArgs, history};
+use crate::terminal::qr;
+use crate::terminal::render::{CliOutput, KeyValueList, format_future_time, safe_line};
+use crate::terminal::screen::{self, OutputSettings};
 
 /// Add this device to your account, with approval from another of your devices
 ///
@@ -111,7 +111,7 @@ impl LinkArgs {
         let device = context.with_progress("waiting for the other device", binding_future).await?;
 
         let text = describe_identity(context, &link).await?;
-        if crate::prompt::can_ask() {
+        if crate::terminal::prompt::can_ask() {
             InvitingDevice::OfLink.offer_as_approver(context, &link).await;
         }
         history::offer_links(context, &link, |_| true).await;

@@ -15,19 +15,19 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, Cause, RealmKind};
 
 use super::init::InitStepsArgs;
-use crate::account::realm::{self, ensure_joined};
-use crate::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wait_for_sign_in};
-use crate::account::staging::SignInStep;
+use crate::computer::health::harnesses;
+use crate::computer::status_report::current_relay_error_cause;
 use crate::context::CliContext;
-use crate::devices::{DeviceLabelArgs, history};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::health::harnesses;
-use crate::mailbox::CliMailbox;
-use crate::prompt::plan::confirm;
-use crate::render::CliOutput;
-use crate::status_report::current_relay_error_cause;
-use crate::team::membership::InitTeamOptions;
+use crate::mail::mailbox::CliMailbox;
+use crate::people::account::realm::{self, ensure_joined};
+use crate::people::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wait_for_sign_in};
+use crate::people::account::staging::SignInStep;
+use crate::people::devices::{DeviceLabelArgs, history};
+use crate::people::team::membership::InitTeamOptions;
+use crate::terminal::prompt::plan::confirm;
+use crate::terminal::render::CliOutput;
 
 /// Sign in to a key directory through a browser
 ///
@@ -128,7 +128,7 @@ async fn is_signed_in(context: &CliContext) -> bool {
 /// Offers the steps of `init`, and a link to each of the person's other devices.
 async fn offer_setup(context: &CliContext) -> Result<(), CliError> {
     if history::may_offer(context) {
-        crate::access::require_person(context)?;
+        crate::invocation::access::require_person(context)?;
         let mut plan = InitStepsArgs::default().plan(context, InitTeamOptions::default()).await?;
         plan.shows_identity = false;
         if !plan.steps.is_empty() {

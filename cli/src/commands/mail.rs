@@ -7,7 +7,7 @@ use clap::Subcommand;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 pub(super) use search::MailSearchArgs;
 
 /// Search your agents' mail on this device

@@ -6,7 +6,7 @@ mod remove;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Manage the mailboxes that you use from a terminal
 ///

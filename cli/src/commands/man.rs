@@ -10,9 +10,9 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::pager;
-use crate::reference::{self, SiblingProgramsFn};
-use crate::render::CliOutput;
+use crate::help::reference::{self, SiblingProgramsFn};
+use crate::terminal::pager;
+use crate::terminal::render::CliOutput;
 
 /// Show a manual page, or write all of them into a folder
 ///
@@ -49,7 +49,7 @@ impl ManArgs {
     fn show(&self, context: &CliContext, root: &clap::Command) -> Result<CliOutput, CliError> {
         let mut command = root;
         for name in &self.command {
-            command = crate::typo::find_subcommand(command, name)?;
+            command = crate::input::typo::find_subcommand(command, name)?;
         }
         let name = std::iter::once("messaging").chain(self.command.iter().map(String::as_str));
         let name = name.collect::<Vec<_>>().join(" ");

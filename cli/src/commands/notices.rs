@@ -11,7 +11,7 @@ use messaging_ipc::shapes::{Notice, NoticeCategory};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, safe_line};
+use crate::terminal::render::{CliOutput, safe_line};
 
 /// List, watch and acknowledge notifications
 ///

@@ -13,10 +13,10 @@ use messaging_worker::home_file::HomeFileError;
 use messaging_worker::offer::{self, OfferRequester, OffersFile};
 use serde_json::{Value, json};
 
+use crate::agents::offers::{look_up_person, remove};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::offers::{look_up_person, remove};
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// Let your other devices start workers on this one
 ///

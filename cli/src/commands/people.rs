@@ -6,7 +6,7 @@ mod show;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Search for people and show their details
 ///

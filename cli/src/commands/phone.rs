@@ -5,12 +5,12 @@ use std::path::Path;
 
 use messaging_web::{WebListenAddress, WebSettings};
 
+use crate::computer::phone_page;
+use crate::computer::tailscale::{TailscaleCli, TailscaleRoute};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::phone_page;
-use crate::prompt::plan;
-use crate::render::CliOutput;
-use crate::tailscale::{TailscaleCli, TailscaleRoute};
+use crate::terminal::prompt::plan;
+use crate::terminal::render::CliOutput;
 
 const NEEDED: &str = "install Tailscale (https://tailscale.com/download) on this computer and on \
                       your phone, sign both in to one account, and run this again. For another \

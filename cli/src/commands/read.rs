@@ -19,13 +19,18 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, StageAt};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::item::{MailboxItemRef, fetch_question};
-use crate::mailbox::CliMailbox;
-use crate::render::message::{attachments_section, render_answer, render_body, render_received};
-use crate::render::question::render_question;
-use crate::render::{CliOutput, KeyValueList, format_past_time, safe_line, task, wrap_with_prefix};
-use crate::untrusted::author;
-use crate::{complete, last_chat, last_read};
+use crate::help::complete;
+use crate::input::item::{MailboxItemRef, fetch_question};
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::{last_chat, last_read};
+use crate::terminal::render::message::{
+    attachments_section, render_answer, render_body, render_received,
+};
+use crate::terminal::render::question::render_question;
+use crate::terminal::render::{
+    CliOutput, KeyValueList, format_past_time, safe_line, task, wrap_with_prefix,
+};
+use crate::terminal::untrusted::author;
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -202,10 +207,12 @@ impl ReadArgs {
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = render_sent(context, &names.with_person_name(to), history);
                 if let Some(waiting) = waiting {
-                    let delay_cause = crate::waiting::fetch_delay_cause(link, id).await;
-                    text +=
-                        &(crate::waiting::describe_delay(&context.screen, waiting, delay_cause)
-                            + "\n");
+                    let delay_cause = crate::mail::waiting::fetch_delay_cause(link, id).await;
+                    text += &(crate::mail::waiting::describe_delay(
+                        &context.screen,
+                        waiting,
+                        delay_cause,
+                    ) + "\n");
                 }
                 if let Some(message) = message {
                     text += &render_body(&context.screen, message);
@@ -266,15 +273,15 @@ impl ReadArgs {
         has_expired: bool,
     ) -> Result<String, CliError> {
         let Some(folder) = &self.save else { return Ok(String::new()) };
-        let saved_file_names = match crate::files::save(context, folder, message, from).await {
-            Err(fault) if has_expired && fault.code == Code::NotFound => {
-                return Err(
-                    fault.with_remedy("the file has expired, so ask the sender to send it again.")
-                );
-            }
-            saved => saved?,
-        };
-        Ok(crate::files::describe_saved_files(&context.screen, from, &saved_file_names))
+        let saved_file_names =
+            match crate::mail::files::save(context, folder, message, from).await {
+                Err(fault) if has_expired && fault.code == Code::NotFound => {
+                    return Err(fault
+                        .with_remedy("the file has expired, so ask the sender to send it again."));
+                }
+                saved => saved?,
+            };
+        Ok(crate::mail::files::describe_saved_files(&context.screen, from, &saved_file_names))
     }
 
     fn show(

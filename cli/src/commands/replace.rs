@@ -6,10 +6,10 @@ use messaging_core::ids::Label;
 use messaging_ipc::call;
 use messaging_ipc::methods::identity::{Replace as Params, Replaced};
 
-use crate::account::sign_in::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::people::account::sign_in::{POLL_TIMEOUT, describe_identity, wait_for_sign_in};
+use crate::terminal::render::CliOutput;
 
 /// Replace this device's keys
 ///

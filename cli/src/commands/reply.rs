@@ -15,19 +15,21 @@ use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::program::quoted;
 
-use crate::address::CliRecipient;
-use crate::asking::{self, AskWaitRules};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::item::MailboxItemRef;
-use crate::last_read::LastRead;
-use crate::mailbox::{self, CliMailbox};
-use crate::render::CliOutput;
-use crate::sending::outcome::{is_model, is_share};
-use crate::sending::reply::fetch_item;
-use crate::sending::{MailOrTask, MessageArgs, SubmittedMessage};
-use crate::{complete, last_chat, prompt};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::item::MailboxItemRef;
+use crate::mail::asking::{self, AskWaitRules};
+use crate::mail::last_chat;
+use crate::mail::last_read::LastRead;
+use crate::mail::mailbox::{self, CliMailbox};
+use crate::mail::sending::outcome::{is_model, is_share};
+use crate::mail::sending::reply::fetch_item;
+use crate::mail::sending::{MailOrTask, MessageArgs, SubmittedMessage};
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
 
 /// How many messages the person can choose from.
 const MAX_CHOICES: usize = 15;

@@ -15,7 +15,7 @@ mod show;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 pub(super) use decide::{AllowArgs, DenyArgs};
 
 /// Answer your agents' permission prompts, and requests from other people

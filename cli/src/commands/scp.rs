@@ -11,11 +11,12 @@ use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_scp::{ScpProtocolRevision, ScpServerOptions, ScpStartError};
 use serde_json::{Value, json};
 
+use crate::computer::home;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
-use crate::{event_loop, home};
+use crate::invocation::event_loop;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::CliOutput;
 
 /// Serve clients of the Swarm Communication Protocol (SCP)
 ///

@@ -11,13 +11,13 @@ use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::ChatLine;
 
 use super::mail::MailSearchArgs;
-use crate::address::CliRecipient;
-use crate::chat_view::transcript::{author, expired_files_mark};
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::TextStyle;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::mail::chat_view::transcript::{author, expired_files_mark};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::TextStyle;
 
 /// Search your chat messages and, in a terminal, your agents' mail
 ///

@@ -5,8 +5,8 @@ use messaging_core::ids::Ulid;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::sending::{MailOrTask, MessageArgs};
+use crate::mail::sending::{MailOrTask, MessageArgs};
+use crate::terminal::render::CliOutput;
 
 /// Send a message to an agent, a person or a channel
 ///

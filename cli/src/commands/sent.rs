@@ -17,11 +17,12 @@ use messaging_ipc::shapes::{ChatLine, EntryCursor, TaskRole};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::TextStyle;
-use crate::sending::outcome::fetch_decision;
-use crate::{complete, waiting};
+use crate::help::complete;
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::outcome::fetch_decision;
+use crate::mail::waiting;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::TextStyle;
 
 /// List the messages that you sent to agents, and your chat messages that still wait
 ///
@@ -68,7 +69,7 @@ impl SentArgs {
         let mut table = OutputTable::new(&["ID", "TO", "STAGE", "AGE", "TEXT"], empty_message);
         let shows_chats = !self.unanswered
             && list_params.before.is_none()
-            && self.mailbox.as_str() == crate::mailbox::DEFAULT;
+            && self.mailbox.as_str() == crate::mail::mailbox::DEFAULT;
         let mut chats = if shows_chats {
             link.find_chat_lines(&FindLines::UNDELIVERED).await
         } else {

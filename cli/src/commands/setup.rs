@@ -18,15 +18,15 @@ use messaging_harness::why_tool;
 use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
-use crate::context::CliContext;
-use crate::error::CliError;
-use crate::harness_setup::errors::to_cli_error;
-use crate::harness_setup::{
+use crate::computer::harness_setup::errors::to_cli_error;
+use crate::computer::harness_setup::{
     action_name, describe_permissions, detect_harness_version, old_version_warning, on_path,
     other_home_of, untested_version_warning, user_settings_dirs,
 };
-use crate::render::path::display_path;
-use crate::render::{self, CliOutput};
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::terminal::render::path::display_path;
+use crate::terminal::render::{self, CliOutput};
 
 /// Add the messaging tools to a coding harness, or remove them
 ///

@@ -9,10 +9,10 @@ use messaging_core::code::Code;
 use messaging_core::ids::SessionName;
 use messaging_share::{ShareError, SharedFiles};
 
+use crate::agents::shares::remove;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::shares::remove;
+use crate::terminal::render::CliOutput;
 
 /// Let teammates ask about this repository, without your approval or an open window
 ///

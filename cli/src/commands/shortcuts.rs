@@ -10,11 +10,11 @@ use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_ipc::scalars::Target;
 
-use crate::complete;
+use crate::agents::workers::caller::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::item::MailboxItemRef;
-use crate::workers::caller::WorkerApiClient;
+use crate::help::complete;
+use crate::input::item::MailboxItemRef;
 use target::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat

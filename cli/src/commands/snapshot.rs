@@ -15,11 +15,11 @@ use messaging_store::SqlStore;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
+use crate::computer::home::backup_list::{self, BackupList};
+use crate::computer::home::keyring;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::home::backup_list::{self, BackupList};
-use crate::home::keyring;
-use crate::render::{CliOutput, safe_line};
+use crate::terminal::render::{CliOutput, safe_line};
 
 /// Back up your messages, contacts and settings while the daemon runs
 ///
@@ -55,7 +55,7 @@ impl SnapshotArgs {
         };
 
         if self.with_keys {
-            crate::access::require_person(context)?;
+            crate::invocation::access::require_person(context)?;
         }
         let temp_folder = TempBackupFolder::create(&destination)?;
         disk::hide_from_git(&temp_folder.path).with_path("write", &temp_folder.path)?;

@@ -18,18 +18,20 @@ use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;
 
-use crate::body::{self, TextPurpose};
-use crate::context::CliContext;
-use crate::error::CliError;
-use crate::health::harnesses;
-use crate::render::{self, CliOutput};
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::launch::{
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::launch::{
     BYPASS_HOOK_TRUST, STRAY_WORD_REMEDY, confirm_settings, earlier_arguments, to_cli_error,
     worker_harness_parser,
 };
-use crate::workers::{self, text};
-use crate::{complete, conversations, input};
+use crate::agents::workers::{self, text};
+use crate::computer::health::harnesses;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::help::complete;
+use crate::input;
+use crate::input::body::{self, TextPurpose};
+use crate::mail::conversations;
+use crate::terminal::render::{self, CliOutput};
 
 /// Start a coding agent or any command as a worker
 ///
@@ -114,7 +116,7 @@ pub(crate) struct SpawnArgs {
     #[arg(long = "group", value_name = "GROUP", num_args = 1..)]
     groups: Vec<String>,
     /// Let it use this channel; repeatable, and implies --scope team
-    #[arg(long = "channel", value_name = "NAME", value_parser = crate::address::parse_channel_name)]
+    #[arg(long = "channel", value_name = "NAME", value_parser = crate::input::address::parse_channel_name)]
     channels: Vec<ChannelName>,
     /// Record its prompts and answers, for `messaging agents peek`
     #[arg(long)]
@@ -264,7 +266,7 @@ impl SpawnArgs {
                     .filter_map(|harness| WorkerHarness::parse(harness.name()));
                 let names = known_harnesses.map(WorkerHarness::name).collect::<Vec<_>>().join(", ");
                 return Err(CliError::usage(
-                    crate::typo::quote_if_name("there is no worker harness", &word),
+                    crate::input::typo::quote_if_name("there is no worker harness", &word),
                     format!("use one of {names}."),
                 ));
             }

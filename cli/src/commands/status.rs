@@ -5,12 +5,12 @@ mod brief;
 
 use std::time::Duration;
 
-use crate::account::staging;
+use crate::computer::status_report::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::screen::OutputSettings;
-use crate::status_report::StatusCommandData;
+use crate::people::account::staging;
+use crate::terminal::render::CliOutput;
+use crate::terminal::screen::OutputSettings;
 
 /// Show what needs you, your workers, and the health of this device
 ///

@@ -11,7 +11,7 @@ mod wait;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Give agents tasks, follow them and cancel them
 ///

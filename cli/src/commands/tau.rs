@@ -13,10 +13,10 @@ use messaging_core::code::Code;
 use messaging_tau::Address;
 use messaging_tau_hub::{TauEnvironment, TauNode};
 
-use crate::config_file::ConfigFile;
+use crate::computer::config_file::ConfigFile;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Exchange encrypted messages with anybody who has a tau address
 ///

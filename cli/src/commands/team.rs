@@ -27,8 +27,8 @@ use messaging_ipc::shapes::Member;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team::list;
+use crate::people::team::list;
+use crate::terminal::render::CliOutput;
 
 /// Create or join a team, and manage its members and its relay
 ///

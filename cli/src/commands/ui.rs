@@ -11,9 +11,9 @@ use messaging_ui::{TuiExitReason, TuiOptions};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::mailbox::CliMailbox;
-use crate::prompt::require_terminal;
-use crate::render::CliOutput;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::prompt::require_terminal;
+use crate::terminal::render::CliOutput;
 
 /// Open a full-screen view of requests, agents, conversations and tasks
 ///
@@ -78,7 +78,7 @@ fn save_to(
         ))?;
         folder
             .save(&entries, place, &mut |progress| {
-                tell(crate::files::progress_text("Saving", progress))
+                tell(crate::mail::files::progress_text("Saving", progress))
             })
             .map(|()| entries)
     };

@@ -21,21 +21,22 @@ use messaging_worker::offer::OffersFile;
 use messaging_worker::{Worktree, WorktreeRegistry, worktrees};
 use serde_json::{Value, json};
 
-use crate::account::staging;
-use crate::config_file::ConfigFile;
+use crate::agents::{offers, shares};
+use crate::computer::config_file::ConfigFile;
+use crate::computer::control;
+use crate::computer::control::service::DaemonUserService;
+use crate::computer::harness_setup::errors::describe;
+use crate::computer::harness_setup::{change_lines, home_of_setup, user_settings_dirs};
+use crate::computer::home::inventory::HomeFileInventory;
+use crate::computer::home::keyring;
+use crate::computer::tailscale::{self, TailscaleRoute};
 use crate::context::CliContext;
-use crate::control::service::DaemonUserService;
 use crate::error::CliError;
-use crate::harness_setup::errors::describe;
-use crate::harness_setup::{change_lines, home_of_setup, user_settings_dirs};
-use crate::home::inventory::HomeFileInventory;
-use crate::home::keyring;
-use crate::mailbox::CliMailbox;
-use crate::prompt::plan;
-use crate::render::path::display_path;
-use crate::render::{self, CliOutput};
-use crate::tailscale::{self, TailscaleRoute};
-use crate::{control, offers, shares};
+use crate::mail::mailbox::CliMailbox;
+use crate::people::account::staging;
+use crate::terminal::prompt::plan;
+use crate::terminal::render::path::display_path;
+use crate::terminal::render::{self, CliOutput};
 
 /// Undo `messaging init`: remove the harness settings and the service, and stop the daemon and workers
 ///
@@ -240,7 +241,7 @@ impl UninstallArgs {
                 display_path(file)
             );
         }
-        text += &crate::history_retention::uninstall_note(context).unwrap_or_default();
+        text += &crate::why::history_retention::uninstall_note(context).unwrap_or_default();
         let mut leftover_paths = Vec::new();
         if should_purge {
             let user_home = user_settings_dirs(context)?.user;

@@ -5,7 +5,7 @@ use messaging_core::version::Version as Protocol;
 use messaging_ipc::hello::{PROTOCOL, release};
 use serde_json::json;
 
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Print the version and the supported protocols
 ///

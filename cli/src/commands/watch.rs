@@ -7,7 +7,7 @@ use messaging_runtime::clock::wall;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, LocalTimeFormatter, timestamp};
+use crate::terminal::render::{CliOutput, LocalTimeFormatter, timestamp};
 
 /// Print each change that `messaging ui` shows as one line, for scripts and status bars
 ///

@@ -16,13 +16,13 @@ use messaging_web::{WebListenAddress, WebServerOptions, WebSettings};
 use serde_json::json;
 
 use super::phone::PhoneArgs;
-use crate::config_file;
+use crate::computer::config_file;
+use crate::computer::phone_page::{EXPOSED, PORT, pair, start, unusable_settings_error};
+use crate::computer::tailscale::{self, TailscaleRoute};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::phone_page::{EXPOSED, PORT, pair, start, unusable_settings_error};
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::tailscale::{self, TailscaleRoute};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 /// Serve a page on which your phone answers and steers your agents
 ///

@@ -15,12 +15,14 @@ use serde_json::{Value, json};
 
 use self::choice::ChosenChange;
 use self::colleague::ColleagueQuestion;
-use crate::address::CliRecipient;
-use crate::asking::parse_wait_duration;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, passages, prompt};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::mail::asking::parse_wait_duration;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
+use crate::why::passages;
 
 /// Find out why a line was changed
 ///

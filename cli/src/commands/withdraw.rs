@@ -11,8 +11,8 @@ use messaging_ipc::methods::deletion::{DeviceWithdrawal, FoundKind, OneMessage, 
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::item::MailboxItemRef;
-use crate::render::CliOutput;
+use crate::input::item::MailboxItemRef;
+use crate::terminal::render::CliOutput;
 
 /// How often, and how far apart, the command asks for the devices' answers.
 const POLLS: u32 = 30;

@@ -23,13 +23,13 @@ use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::{EndReason, WorkerScope};
 use serde_json::json;
 
-use crate::complete;
+use crate::agents::workers::caller::{self, WorkerApiClient};
+use crate::agents::workers::scope_parser;
+use crate::agents::workers::text::{self, render_results, with_next_step};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::workers::caller::{self, WorkerApiClient};
-use crate::workers::scope_parser;
-use crate::workers::text::{self, render_results, with_next_step};
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 pub(super) use attach::AttachArgs;
 pub(super) use check::CheckArgs;
 pub(super) use clean::DiscardArgs;

@@ -40,7 +40,7 @@ pub(super) async fn approve_next_request(
     let params = AnswerRequest::new(held_request.id, answer);
     let preview = bob.call::<call::RequestAnswerPreview>(&params).await?;
     printer.print_fact("what it means", &preview.sentence);
-    bob.call::<call::RequestAnswer>(&params.into()).await?;
+    bob.call::<call::RequestAnswer>(&params).await?;
     let verb = if answer == Answer::Always { "always" } else { "once" };
     printer.print_fact("Bob", format!("messaging request {verb} {}", held_request.id));
     Ok(preview.sentence)
@@ -95,8 +95,7 @@ pub(super) async fn run_chat_step(
     };
     let deadline = Instant::now() + STEP_TIMEOUT;
     while Instant::now() < deadline {
-        if let ConvPage::Lines(page) =
-            alice.call::<call::ConvRead>(&read_params.clone().into()).await?
+        if let ConvPage::Lines(page) = alice.call::<call::ConvRead>(&read_params.clone()).await?
             && let Some(line) = page.lines.last()
         {
             let text = line.text.as_untrusted().to_owned();

@@ -10,8 +10,8 @@ use messaging_runtime::program::quoted;
 use tokio::sync::Notify;
 
 use crate::context::CliContext;
-use crate::render::wrap_with_prefix;
-use crate::screen::{OutputSettings, TextStyle};
+use crate::terminal::render::wrap_with_prefix;
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 const LONGEST_SILENCE: Duration = Duration::from_secs(7);
 

@@ -28,7 +28,7 @@ use super::printer::DemoPrinter;
 use super::processes::DemoProcesses;
 use super::recording_proxy::{RecordedFrames, RecordingProxy};
 use crate::error::CliError;
-use crate::render;
+use crate::terminal::render;
 
 /// The timeout of one step of the demo.
 pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(15);
@@ -61,7 +61,7 @@ impl DemoParticipant {
             state: Some(SessionState::Idle),
             ..Register::new(key.clone(), ClientKind::parse("demo")?)
         };
-        let registered = self.call::<call::SessionRegister>(&register_params.into()).await?;
+        let registered = self.call::<call::SessionRegister>(&register_params).await?;
         self.call::<call::EventsSubscribe>(&KeyOnly { key: key.clone() }).await?;
         self.key = Some(key);
         registered

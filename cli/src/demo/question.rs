@@ -20,8 +20,8 @@ use super::team::{DemoTeam, next_item, session_key};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::passages;
-use crate::why_page::{PageStyle, StoryPage};
+use crate::why::passages;
+use crate::why::why_page::{PageStyle, StoryPage};
 
 pub(super) const QUESTION: &str = "Why no cache?";
 pub(super) const ANSWER: &str = "Refunds got stale prices, even with a short expiry.";

@@ -131,7 +131,12 @@ impl ScriptedDevice {
                 json!({"name": "report", "parts": [{"raw": report, "filename": "report.txt"}]});
             return self.call("task.update", completion_update).await;
         }
-        if item.from.agent.as_ref().is_none_or(|agent| agent.as_str() != crate::mailbox::DEFAULT) {
+        if item
+            .from
+            .agent
+            .as_ref()
+            .is_none_or(|agent| agent.as_str() != crate::mail::mailbox::DEFAULT)
+        {
             return Ok(read_result);
         }
         self.set_session_note(key, "working", "Following your advice").await?;

@@ -12,7 +12,7 @@ use messaging_ipc::scalars::Secret;
 use messaging_runtime::terminal;
 
 use crate::error::CliError;
-use crate::prompt;
+use crate::terminal::prompt;
 
 /// Each kind's prefix, its name, and the command that reads it.
 const KINDS: [(&str, &str, &str); 4] = [

@@ -7,10 +7,10 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::DescribeAgent;
 
 use super::note::parse_single_line;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Describe an agent in one line, so that others know what to ask it
 ///

@@ -13,10 +13,10 @@ use messaging_ipc::call;
 use messaging_ipc::methods::activity::ListEdits;
 use serde::Serialize;
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::help::complete;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 /// List the files in which your running agents have uncommitted work
 ///

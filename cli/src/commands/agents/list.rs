@@ -11,10 +11,10 @@ use messaging_ipc::shapes::Activity;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::agents::{finished_agents, hidden_agents_note};
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::OutputSettings;
-use crate::untrusted;
+use crate::terminal::render::agents::{finished_agents, hidden_agents_note};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::OutputSettings;
+use crate::terminal::untrusted;
 
 /// List your agents on this device, most recent first
 ///

@@ -10,8 +10,8 @@ use messaging_ipc::shapes::WorkState;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Set the title and status of the agent that runs this command
 ///

@@ -18,10 +18,11 @@ use messaging_ipc::shapes::{Activity, TurnRole};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::detail::{render_choices, render_detail};
-use crate::render::{CliOutput, KeyValueList, format_past_time};
-use crate::{complete, untrusted};
+use crate::help::complete;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::detail::{render_choices, render_detail};
+use crate::terminal::render::{CliOutput, KeyValueList, format_past_time};
+use crate::terminal::untrusted;
 
 /// Show what an agent is doing, without interrupting it
 ///

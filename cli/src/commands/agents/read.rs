@@ -19,11 +19,12 @@ use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::{ConvEntry, EntryCursor};
 
 use self::transcript::AgentTranscriptEntry;
-use crate::address::CliRecipient;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
-use crate::{complete, last_read};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::mail::last_read;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
 
 /// Show an agent's conversations, or the messages in one
 ///
@@ -215,7 +216,7 @@ pub(in crate::commands) async fn with_mail_of(
     if !sections.is_empty() && chat.json["lines"].as_array().is_some_and(Vec::is_empty) {
         chat.text.clear();
         // No chat is shown, so `reply` need not warn about one.
-        let _ = std::fs::remove_file(context.home()?.join(crate::last_chat::FILE));
+        let _ = std::fs::remove_file(context.home()?.join(crate::mail::last_chat::FILE));
     } else if !sections.is_empty() {
         chat.text = format!("Chat:\n{}\n", chat.text);
     }

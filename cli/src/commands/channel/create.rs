@@ -9,12 +9,12 @@ use messaging_ipc::call;
 use messaging_ipc::methods::channel::Create as Params;
 use messaging_ipc::scalars::List;
 
-use crate::address::suggest::call_about_persons;
-use crate::address::{self, parse_channel_name};
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::suggest::call_about_persons;
+use crate::input::address::{self, parse_channel_name};
+use crate::terminal::render::CliOutput;
 
 /// Create a channel and add people to it
 ///

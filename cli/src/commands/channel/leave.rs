@@ -6,11 +6,12 @@ use messaging_core::ids::ChannelName;
 use messaging_ipc::call;
 use messaging_ipc::methods::channel::OneChannel;
 
-use crate::address::parse_channel_name;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, conversations};
+use crate::help::complete;
+use crate::input::address::parse_channel_name;
+use crate::mail::conversations;
+use crate::terminal::render::CliOutput;
 
 /// Leave a channel
 ///

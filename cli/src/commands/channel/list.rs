@@ -5,9 +5,9 @@ use messaging_actions::names::DisplayNames;
 use messaging_ipc::methods::conv::Conversations;
 
 use crate::context::CliContext;
-use crate::conversations;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::mail::conversations;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 /// List the channels that you are in
 ///

@@ -9,12 +9,13 @@ use messaging_ipc::call;
 use messaging_ipc::methods::channel::{ChannelChanged, Members};
 use messaging_ipc::scalars::List;
 
-use crate::address::suggest::call_about_persons;
-use crate::address::{self, parse_channel_name};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, conversations};
+use crate::help::complete;
+use crate::input::address::suggest::call_about_persons;
+use crate::input::address::{self, parse_channel_name};
+use crate::mail::conversations;
+use crate::terminal::render::CliOutput;
 
 /// Add people to a channel
 ///

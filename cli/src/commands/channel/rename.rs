@@ -6,11 +6,11 @@ use messaging_core::ids::ChannelName;
 use messaging_ipc::call;
 use messaging_ipc::methods::channel::RenameChannel;
 
-use crate::address::parse_channel_name;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::parse_channel_name;
+use crate::terminal::render::CliOutput;
 
 /// Choose a channel's name on this device
 ///

@@ -9,11 +9,13 @@ use messaging_ipc::methods::channel::Repair;
 use messaging_ipc::scalars::List;
 
 use super::members::too_many_members_error;
-use crate::address::parse_channel_name;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, conversations, prompt};
+use crate::help::complete;
+use crate::input::address::parse_channel_name;
+use crate::mail::conversations;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
 
 /// Make a channel's members agree about who is in it
 ///

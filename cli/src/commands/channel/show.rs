@@ -6,12 +6,13 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::ids::ChannelName;
 use messaging_ipc::shapes::ConversationView;
 
-use crate::address::parse_channel_name;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, KeyValueList, format_past_time};
-use crate::screen::OutputSettings;
-use crate::{complete, conversations};
+use crate::help::complete;
+use crate::input::address::parse_channel_name;
+use crate::mail::conversations;
+use crate::terminal::render::{CliOutput, KeyValueList, format_past_time};
+use crate::terminal::screen::OutputSettings;
 
 /// Show a channel's members
 ///

@@ -7,11 +7,11 @@ use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
 use serde_json::json;
 
-use crate::config_file::check::{ConfigCheckOutcome, check_file};
+use crate::computer::config_file::check::{ConfigCheckOutcome, check_file};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Validate a configuration file without starting the daemon
 ///

@@ -3,11 +3,11 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::config_file::ConfigFile;
-use crate::config_file::keys::SettingName;
+use crate::computer::config_file::ConfigFile;
+use crate::computer::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{self, CliOutput};
+use crate::terminal::render::{self, CliOutput};
 
 /// Print one setting, a group of settings, or all settings
 ///

@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Print the path of the configuration file
 ///

@@ -7,11 +7,11 @@ use messaging_daemon_engine::config::{CONFIG_BYTES, DaemonConfig};
 use serde_json::{Value, json};
 
 use super::get::format_value;
-use crate::config_file::ConfigFile;
-use crate::config_file::keys::SettingName;
+use crate::computer::config_file::ConfigFile;
+use crate::computer::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Change a setting
 ///

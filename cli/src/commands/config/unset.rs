@@ -1,11 +1,11 @@
 //! `messaging config unset`.
 //! Spec: §8.5
 
-use crate::config_file::ConfigFile;
-use crate::config_file::keys::SettingName;
+use crate::computer::config_file::ConfigFile;
+use crate::computer::config_file::keys::SettingName;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Reset a setting to its default
 ///

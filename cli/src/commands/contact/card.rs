@@ -6,12 +6,12 @@ use messaging_actions::names::DisplayNames;
 use messaging_ipc::call;
 use messaging_ipc::methods::people::OnePerson;
 
-use crate::address::CliRecipient;
-use crate::address::suggest::call_about_persons;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::address::suggest::call_about_persons;
+use crate::terminal::render::CliOutput;
 
 /// Refresh the permissions that a contact has given you
 ///

@@ -12,15 +12,15 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{DirectoryEntry, Expect, Reach, ReachSource, SessionState};
 
-use crate::address::CliRecipient;
-use crate::address::person::find_person;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::grants::describe_request_policy;
-use crate::render::agents::{finished_agents, hidden_agents_note};
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::address::person::find_person;
+use crate::people::grants::describe_request_policy;
+use crate::terminal::render::agents::{finished_agents, hidden_agents_note};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// List the agents and people that you can write to
 ///

@@ -13,13 +13,13 @@ use messaging_ipc::methods::people::{ContactPreview, ContactRequest};
 use messaging_ipc::scalars::{Email, List, Str};
 use messaging_ipc::shapes::Part;
 
-use crate::address::CliRecipient;
-use crate::body::{self, TextPurpose};
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::body::{self, TextPurpose};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::CliOutput;
 
 /// Ask a person outside your organisation to accept your messages
 ///

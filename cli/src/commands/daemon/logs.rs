@@ -16,8 +16,8 @@ use serde_json::{Map, Value};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, timestamp};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::terminal::render::{CliOutput, timestamp};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// Show the daemon's log
 ///

@@ -4,10 +4,10 @@
 use messaging_core::json;
 use serde_json::Value;
 
+use crate::computer::control;
 use crate::context::CliContext;
-use crate::control;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Repair a damaged database while the daemon is stopped
 ///

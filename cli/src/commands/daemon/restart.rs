@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
-use crate::config_file::check::check_file;
+use crate::computer::config_file::check::check_file;
+use crate::computer::control;
 use crate::context::CliContext;
-use crate::control;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Stop the daemon if it is running, and start this version's daemon
 ///

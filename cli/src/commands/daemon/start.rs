@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::computer::control::{self, DaemonStartOutcome};
 use crate::context::CliContext;
-use crate::control::{self, DaemonStartOutcome};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Start the daemon in the background, unless it is already running
 ///

@@ -1,10 +1,10 @@
 //! `messaging daemon status`.
 //! Spec: §11
 
+use crate::computer::status_report::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::status_report::StatusCommandData;
+use crate::terminal::render::CliOutput;
 
 /// Show the daemon's status, without unread counts
 ///

@@ -3,11 +3,11 @@
 
 use serde_json::json;
 
-use crate::account::staging::stop_staged_daemon;
+use crate::computer::control::{self, DaemonStopOutcome};
 use crate::context::CliContext;
-use crate::control::{self, DaemonStopOutcome};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::people::account::staging::stop_staged_daemon;
+use crate::terminal::render::CliOutput;
 
 /// Stop the daemon and wait for it to exit
 ///

@@ -4,10 +4,10 @@
 use messaging_core::peer_text::terminal_safe;
 use serde_json::json;
 
+use crate::computer::control::service::{DaemonUserService, ServiceManager};
 use crate::context::CliContext;
-use crate::control::service::{DaemonUserService, ServiceManager};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Remove the service file that `messaging daemon install` wrote
 ///

@@ -16,12 +16,13 @@ use serde_json::json;
 
 use crate::commands::approve::ApproveArgs;
 use crate::context::{CliContext, DaemonLink};
-use crate::devices::{history, inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::{self, CliOutput};
-use crate::team::hosted_relay::{HostingPlan, RelayAddressArgs, host_relay};
-use crate::{prompt, team};
+use crate::people::devices::{history, inviter};
+use crate::people::team;
+use crate::people::team::hosted_relay::{HostingPlan, RelayAddressArgs, host_relay};
+use crate::terminal::prompt;
+use crate::terminal::render::{self, CliOutput};
 
 const MINUTES: u64 = 15;
 const JOIN: &str = "messaging join -";

@@ -10,11 +10,11 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::DeviceView;
 
 use super::remove::{DeviceIdOrLabel, find};
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
-use crate::devices::inviter::approver_sentence;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::help::complete;
+use crate::people::devices::inviter::approver_sentence;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// Choose which of your other devices may answer this device's permission prompts
 ///

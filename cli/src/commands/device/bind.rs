@@ -6,12 +6,12 @@ use messaging_ipc::call;
 use messaging_ipc::methods::device::{Bind as Params, Token};
 use messaging_ipc::shapes::DeviceKind;
 
-use crate::account::sign_in::POLL_TIMEOUT;
 use crate::context::CliContext;
-use crate::devices::DeviceLabelArgs;
 use crate::error::CliError;
-use crate::prompt;
-use crate::render::{CliOutput, KeyValueList};
+use crate::people::account::sign_in::POLL_TIMEOUT;
+use crate::people::devices::DeviceLabelArgs;
+use crate::terminal::prompt;
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Bind this device to an account with a token from the account service
 ///

@@ -7,9 +7,9 @@ use messaging_ipc::params::Nothing;
 use serde_json::json;
 
 use crate::context::CliContext;
-use crate::devices::confirming::{self, Fingerprint};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::people::devices::confirming::{self, Fingerprint};
+use crate::terminal::render::CliOutput;
 
 /// Confirm that a new device is yours, or a trusted colleague's
 ///

@@ -8,9 +8,9 @@ use messaging_ipc::params::Nothing;
 
 use super::approver::OtherDeviceArgs;
 use crate::context::{CliContext, DaemonLink};
-use crate::devices::history::{add, link_sentence};
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::people::devices::history::{add, link_sentence};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// Keep your chats the same on your devices
 ///
@@ -94,7 +94,6 @@ async fn list(context: &CliContext, link: &DaemonLink<'_>) -> Result<CliOutput, 
             HistoryLinkState::Waiting => "waiting",
             HistoryLinkState::Copying => "unconfirmed",
             HistoryLinkState::Current => "up to date",
-            _ => "unknown",
         };
         table.add_row([
             TableCell::new(device.label.as_str()),

@@ -5,9 +5,9 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
-use crate::devices::device_table;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::people::devices::device_table;
+use crate::terminal::render::CliOutput;
 
 /// List your devices, active ones first
 ///

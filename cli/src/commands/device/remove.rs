@@ -9,11 +9,11 @@ use messaging_ipc::methods::device::{Login, LoginRemove, OwnKind, Remove as Para
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{DeviceView, RealmKind};
 
-use crate::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::{CliOutput, date};
+use crate::help::complete;
+use crate::people::account::sign_in::{POLL_TIMEOUT, wait_for_sign_in};
+use crate::terminal::render::{CliOutput, date};
 
 /// Remove a device from your account
 ///

@@ -7,10 +7,10 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, DeviceStatus, RealmKind, Via};
 
 use crate::context::CliContext;
-use crate::devices::device_kind_name;
 use crate::error::CliError;
-use crate::render::{CliOutput, KeyValueList, format_past_time};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::people::devices::device_kind_name;
+use crate::terminal::render::{CliOutput, KeyValueList, format_past_time};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// Show this device's membership in its team or key directory
 ///

@@ -8,19 +8,19 @@ use messaging_harness::setup::{
 use messaging_harness::table::Harness;
 use messaging_runtime::files;
 
-use crate::access;
 use crate::commands::setup::SetupArgs;
-use crate::context::CliContext;
-use crate::error::CliError;
-use crate::harness_setup::errors::to_cli_error;
-use crate::harness_setup::{
+use crate::computer::harness_setup::errors::to_cli_error;
+use crate::computer::harness_setup::{
     change_lines, describe_permissions, detect_harness_version, old_version_warning,
     user_settings_dirs,
 };
-use crate::health::harnesses::scopes;
-use crate::prompt::plan;
-use crate::render::path::display_path;
-use crate::team::hosted_relay::database::BrokenRelayDatabase;
+use crate::computer::health::harnesses::scopes;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::invocation::access;
+use crate::people::team::hosted_relay::database::BrokenRelayDatabase;
+use crate::terminal::prompt::plan;
+use crate::terminal::render::path::display_path;
 
 /// Shows one plan, and applies it. Returns false if the person declines.
 pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, Content, Direction};
 use serde_json::Value;
 
 use super::exported_time;
-use crate::render::timestamp;
+use crate::terminal::render::timestamp;
 
 /// The HTML before the first message.
 pub(super) const HEAD: &str = "<!DOCTYPE html>

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::folder::{ExportFileWriter, ExportManifestEntry};
 use crate::error::CliError;
-use crate::render::{self, timestamp};
+use crate::terminal::render::{self, timestamp};
 
 /// The content of `manifest.json`.
 #[derive(Clone, Debug)]

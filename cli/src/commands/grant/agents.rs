@@ -10,8 +10,8 @@ use messaging_ipc::scalars::List;
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
-use crate::grants::fetch_lists;
 use crate::input::parse_own_agent;
+use crate::people::grants::fetch_lists;
 
 /// The value of `--agents`; `None` for all.
 #[derive(Clone, Debug)]

@@ -11,12 +11,12 @@ use messaging_ipc::shapes::{Ask, ChatLevel};
 use serde_json::json;
 
 use super::agents::{self, AgentListArgs};
-use crate::address::CliRecipient;
-use crate::address::suggest::call_about_persons;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::grants::{self, fetch_grant};
-use crate::render::{CliOutput, safe_line};
+use crate::input::address::CliRecipient;
+use crate::input::address::suggest::call_about_persons;
+use crate::people::grants::{self, fetch_grant};
+use crate::terminal::render::{CliOutput, safe_line};
 
 /// Reads the current grant for `whom`, applies `change`, previews the result, asks for
 /// confirmation, and sets it.
@@ -141,7 +141,7 @@ pub(super) fn set_ask_level(grant: &mut SetGrant, ask: Option<Ask>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::grants::copy_current_levels;
+    use crate::people::grants::copy_current_levels;
     use messaging_core::time::Ms;
     use messaging_ipc::methods::consent::Subject;
     use messaging_ipc::shapes::{GrantSubject, GrantView};

@@ -9,12 +9,13 @@ use messaging_ipc::methods::consent::ListGrants;
 use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel, GrantSubject, GrantView};
 
 use super::agents;
-use crate::address::CliRecipient;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, date, format_past_time};
-use crate::screen::OutputSettings;
-use crate::{complete, grants};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::people::grants;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, date, format_past_time};
+use crate::terminal::screen::OutputSettings;
 
 /// List the permissions that you have granted, newest first
 ///

@@ -9,7 +9,7 @@ use messaging_ipc::shapes::Ask;
 use super::list::{GrantLevels, format_subject};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 const OPEN_AGAIN: &str = "These levels no longer apply, so those requests wait for you. `messaging grant set PERSON \
     --ask open` gives them to your agents again, which have all their tools for them. `messaging grant trust \

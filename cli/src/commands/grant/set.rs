@@ -9,11 +9,11 @@ use messaging_ipc::shapes::{AgentMail, Ask, ChatLevel};
 
 use super::agents::AgentListArgs;
 use super::change;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Allow or refuse messages from a person or a channel's members
 ///

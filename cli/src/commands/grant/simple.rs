@@ -10,11 +10,11 @@ use messaging_ipc::shapes::{Ask, ChatLevel};
 
 use super::agents::AgentListArgs;
 use super::change;
-use crate::address::own_person;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::address::own_person;
+use crate::terminal::render::CliOutput;
 
 /// Revoke all your grants for a person or a channel
 ///

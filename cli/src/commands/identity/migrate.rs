@@ -11,12 +11,13 @@ use messaging_runtime::files::PathError;
 use messaging_runtime::secret_service;
 use serde_json::Value;
 
-use crate::config_file::ConfigFile;
+use crate::computer::config_file::ConfigFile;
+use crate::computer::control;
+use crate::computer::home::keyring::PLAIN_TEXT;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::home::keyring::PLAIN_TEXT;
-use crate::render::CliOutput;
-use crate::{control, prompt};
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
 
 /// Move this device's private keys between identity.json and the keychain of macOS or a Linux desktop
 ///

@@ -8,10 +8,11 @@ use messaging_ipc::params::Nothing;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::prompt::{self, plan};
-use crate::render::{CliOutput, KeyValueList, format_future_time, format_past_time};
-use crate::team::membership::fetch_daemon_status;
-use crate::{access, team};
+use crate::invocation::access;
+use crate::people::team;
+use crate::people::team::membership::fetch_daemon_status;
+use crate::terminal::prompt::{self, plan};
+use crate::terminal::render::{CliOutput, KeyValueList, format_future_time, format_past_time};
 
 const CLASSICAL: &str = "The relay no longer stores post-quantum keys. Replace yours with a \
                          classical key, about which your contacts get an alert.";
@@ -55,7 +56,7 @@ impl IdentityRotateEncArgs {
             .and_then(|status| status.encryption);
         let is_paused = encryption.is_some_and(|encryption| encryption.rotation_paused);
         let may_ask = !context.globals.yes && prompt::can_ask();
-        let mut params = RotateEnc {
+        let params = RotateEnc {
             restored: self.restored,
             allow_classical: is_paused
                 && (self.allow_classical || (may_ask && prompt::confirm(CLASSICAL).await?)),

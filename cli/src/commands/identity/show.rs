@@ -10,7 +10,7 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, KeyValueList};
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Show this device's public keys
 ///

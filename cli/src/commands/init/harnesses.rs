@@ -9,17 +9,17 @@ use messaging_runtime::program::quoted;
 use serde_json::{Value, json};
 
 use crate::commands::setup::SetupArgs;
-use crate::context::CliContext;
-use crate::error::CliError;
-use crate::harness_setup::errors::describe;
-use crate::harness_setup::{
+use crate::computer::harness_setup::errors::describe;
+use crate::computer::harness_setup::{
     change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
     other_home_of, untested_version_warning, user_settings_dirs,
 };
-use crate::prompt::plan::explanation;
-use crate::render::KeyValueList;
-use crate::render::path::display_path;
-use crate::screen::TextStyle;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::terminal::prompt::plan::explanation;
+use crate::terminal::render::KeyValueList;
+use crate::terminal::render::path::display_path;
+use crate::terminal::screen::TextStyle;
 
 /// The installed harnesses. A harness whose files cannot be edited is skipped and does not stop the
 /// others.

@@ -6,7 +6,7 @@ use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Cancel the pending sign-in
 ///

@@ -7,15 +7,15 @@ use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, LoginPurpose, LoginState};
 
-use crate::account::sign_in::{
-    POLL_TIMEOUT, describe_identity, failure_remedy, poll_params, purpose_phrase,
-    sign_in_instructions,
-};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::{CliOutput, KeyValueList};
-use crate::screen::TextStyle;
+use crate::people::account::sign_in::{
+    POLL_TIMEOUT, describe_identity, failure_remedy, poll_params, purpose_phrase,
+    sign_in_instructions,
+};
+use crate::terminal::render::{CliOutput, KeyValueList};
+use crate::terminal::screen::TextStyle;
 
 const NO_ACCOUNT: &str = "Next: run `messaging login`, or approve the link from `messaging link` \
                           and wait up to a minute. After a restart or `messaging login cancel`, \

@@ -8,11 +8,12 @@ use messaging_ipc::methods::archive::{HeldMail, MailHits, SearchMail};
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::Direction;
 
-use crate::address::CliRecipient;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::{complete, input};
+use crate::help::complete;
+use crate::input;
+use crate::input::address::CliRecipient;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
 
 /// Search the mail that your agents received or sent, newest first
 ///
@@ -87,7 +88,7 @@ impl MailSearchArgs {
             }
         }
         if mail_hits.hits.is_empty() {
-            crate::address::check_known(&link, search_params.with.as_ref()).await?;
+            crate::input::address::check_known(&link, search_params.with.as_ref()).await?;
         }
 
         let mut table = OutputTable::new(&["ID", "WITH", "WAY", "AGE", "TEXT"], "Nothing found.");

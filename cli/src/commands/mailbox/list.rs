@@ -5,8 +5,8 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// List the command line's mailboxes in this messaging folder
 ///

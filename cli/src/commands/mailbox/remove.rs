@@ -7,11 +7,11 @@ use messaging_core::ids::SessionName;
 use messaging_ipc::call;
 use messaging_ipc::params::KeyOnly;
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::CliOutput;
 
 /// Remove a mailbox, ending its session and deleting its key
 ///

@@ -6,10 +6,10 @@ use messaging_ipc::call;
 use messaging_ipc::methods::notice::{AckNotices, ListNotices, NoticesAcked};
 use messaging_ipc::scalars::{Count, List, Str};
 
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Acknowledge notifications, removing them from the list
 ///

@@ -7,11 +7,11 @@ use messaging_ipc::methods::notice::ListNotices;
 use messaging_ipc::scalars::Count;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
+use crate::computer::status_report::waiting_counts::waiting_note;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::TextStyle;
-use crate::status_report::waiting_counts::waiting_note;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::TextStyle;
 
 /// List unacknowledged notifications, newest first
 ///

@@ -9,11 +9,13 @@ use messaging_ipc::methods::notice::Subscribe;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::{Notice, NoticeCategory};
 
+use crate::computer::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, LocalTimeFormatter, safe_line, timestamp, wrap_with_prefix};
-use crate::screen::{OutputSettings, TextStyle};
-use crate::status_report::waiting_counts::{fetch_waiting_counts, waiting_note};
+use crate::terminal::render::{
+    CliOutput, LocalTimeFormatter, safe_line, timestamp, wrap_with_prefix,
+};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// Print notifications as they arrive, starting with unacknowledged ones
 ///

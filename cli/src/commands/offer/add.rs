@@ -20,14 +20,14 @@ use messaging_runtime::{files, program};
 use messaging_worker::offer::{OfferConfig, OfferRequester, OffersFile};
 use messaging_worker::{PlannedWorktree, WorkerHarness, worktrees};
 
+use crate::agents::offers;
+use crate::agents::workers::{self, launch};
+use crate::computer::control::logout;
+use crate::computer::health::harnesses;
+use crate::computer::protected_folders::FolderAccessRequest;
 use crate::context::{CliContext, DaemonLink};
-use crate::control::logout;
 use crate::error::CliError;
-use crate::health::harnesses;
-use crate::offers;
-use crate::protected_folders::FolderAccessRequest;
-use crate::render::CliOutput;
-use crate::workers::{self, launch};
+use crate::terminal::render::CliOutput;
 
 const MAX_OFFERS: usize = 16;
 /// The longest name. A worker's name adds seven characters, and its worktree's some more.
@@ -93,7 +93,7 @@ impl OfferAddArgs {
         if name.as_str().len() > NAME_CHARS {
             return Err(CliError::usage("the name is too long", "use at most 40 characters."));
         }
-        if [crate::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) {
+        if [crate::mail::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) {
             let why = format!("\"{name}\" is the default name of a terminal or an agent");
             return Err(CliError::usage(why, "choose another name."));
         }
@@ -366,5 +366,5 @@ fn describe_offer_plan(
     lines.extend(
         warnings.iter().map(|warning| format!("Warning: {}.", warning.trim_end_matches('.'))),
     );
-    lines.iter().map(|line| crate::render::safe_line(line) + "\n").collect()
+    lines.iter().map(|line| crate::terminal::render::safe_line(line) + "\n").collect()
 }

@@ -7,10 +7,10 @@ use messaging_ipc::methods::people::PeopleQuery;
 use messaging_ipc::scalars::{Count, Email, Str};
 use messaging_ipc::shapes::{Person, Relation};
 
-use crate::address;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell};
+use crate::input::address;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
 
 /// Find people by the start of their name, or by full email address
 ///

@@ -8,14 +8,15 @@ use messaging_ipc::methods::people::{OnePerson, PersonDetail};
 use messaging_ipc::shapes::{ChangeKind, DeviceChangeView, ReachSource};
 
 use super::search::{organisation, relation_label};
-use crate::address::CliRecipient;
-use crate::address::suggest::call_about_persons;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::grants::describe_request_policy;
-use crate::render::{CliOutput, KeyValueList, date, format_past_time};
-use crate::screen::{OutputSettings, TextStyle};
-use crate::{complete, devices};
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::input::address::suggest::call_about_persons;
+use crate::people::devices;
+use crate::people::grants::describe_request_policy;
+use crate::terminal::render::{CliOutput, KeyValueList, date, format_past_time};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// Show a person's devices, and the permissions between you and them
 ///

@@ -13,13 +13,13 @@ use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, ListReque
 use messaging_ipc::shapes::RequestView;
 
 use super::confirm::{AnswerConfirmation, confirm_answer};
-use crate::answering::held::HeldMessage;
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::item::PendingRequestRef;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::input::item::PendingRequestRef;
+use crate::mail::answering::held::HeldMessage;
+use crate::terminal::render::CliOutput;
 
 /// The requests to answer.
 #[derive(Debug, clap::Args)]
@@ -323,7 +323,7 @@ async fn answer_held(
         return Err(CliError::usage("this is a held message, which you send or discard", remedy));
     }
 
-    let asks = !context.globals.yes && crate::prompt::can_ask();
+    let asks = !context.globals.yes && crate::terminal::prompt::can_ask();
     if asks || answer == Answer::Once {
         held.show_question(context);
     }
@@ -364,7 +364,7 @@ pub(super) async fn answer_each(
     };
     let mut failures = String::new();
     for &id in ids {
-        match link.call::<call::RequestAnswer>(&AnswerRequest::new(id, answer).into()).await {
+        match link.call::<call::RequestAnswer>(&AnswerRequest::new(id, answer)).await {
             Ok(result) => {
                 total.answered.extend(&result.answered);
                 total.undelivered.extend(result.undelivered);

@@ -12,12 +12,12 @@ use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
 use super::answer::RequestAnswerOptions;
-use crate::access::OWN_TERMINAL;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::approval::render_for_confirmation;
-use crate::render::{self, CliOutput, TableCell, format_past_time};
-use crate::screen::OutputSettings;
+use crate::invocation::access::OWN_TERMINAL;
+use crate::terminal::render::approval::render_for_confirmation;
+use crate::terminal::render::{self, CliOutput, TableCell, format_past_time};
+use crate::terminal::screen::OutputSettings;
 
 /// Returns a permission prompt's row in `request list`.
 pub(super) fn approval_row(screen: &OutputSettings, approval: &Approval) -> [TableCell; 6] {
@@ -83,7 +83,7 @@ pub(super) async fn answer(
     } else if answer == Answer::Always {
         permission::build_always_answer(id)
     } else {
-        AnswerApproval { reason, ..AnswerApproval::new(id, allow) }.into()
+        AnswerApproval { reason, ..AnswerApproval::new(id, allow) }
     };
 
     let chosen_answers = render::safe_line(

@@ -14,9 +14,9 @@ use super::answer::{ApprovalKind, RequestAnswerOptions, request_sender};
 use super::show;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::prompt;
-use crate::render::detail::render_detail;
-use crate::screen::OutputSettings;
+use crate::terminal::prompt;
+use crate::terminal::render::detail::render_detail;
+use crate::terminal::screen::OutputSettings;
 
 /// What the person has agreed to.
 pub(super) enum AnswerConfirmation {

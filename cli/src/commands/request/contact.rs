@@ -8,8 +8,8 @@ use messaging_ipc::shapes::Ask;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::grants::fetch_grant;
-use crate::prompt;
+use crate::people::grants::fetch_grant;
+use crate::terminal::prompt;
 
 /// Asks in a terminal, and otherwise names the command.
 pub(super) async fn offer_asking(

@@ -15,11 +15,13 @@ use messaging_ipc::shapes::{Direction, HoldCause, RequestView};
 use super::answer::{ApprovalKind, RequestAnswerOptions, RequestSelectionArgs};
 use super::{revoke, sender};
 use crate::context::{CliContext, DaemonLink};
-use crate::devices::confirming;
 use crate::error::CliError;
-use crate::item::PendingRequestRef;
-use crate::render::CliOutput;
-use crate::{candidates, complete, grants};
+use crate::help::complete;
+use crate::input::candidates;
+use crate::input::item::PendingRequestRef;
+use crate::people::devices::confirming;
+use crate::people::grants;
+use crate::terminal::render::CliOutput;
 
 /// Decide about a colleague's request, or allow your agent's message or tool call
 ///
@@ -99,7 +101,7 @@ impl AllowArgs {
 
         let link = context.connect().await?;
         // A new device comes first, because what it asks may be the person's own request. A no leads on to the requests.
-        if self.id.is_none() && !context.globals.yes && crate::prompt::can_ask() {
+        if self.id.is_none() && !context.globals.yes && crate::terminal::prompt::can_ask() {
             let devices = confirming::waiting(&link).await?;
             if !devices.is_empty() {
                 let output = confirming::ask_about_each(context, &link, &devices).await?;
@@ -129,7 +131,7 @@ impl AllowArgs {
         let is_plain = !self.act && !self.always && !self.redacted && self.answers.is_empty();
         if is_plain && let Some(exchange) = find_colleagues_request(context, &link, &id).await? {
             let basis = if self.fresh { DraftBasis::Commits } else { DraftBasis::PrivateWork };
-            return crate::answering::allow(context, exchange, basis).await;
+            return crate::mail::answering::allow(context, exchange, basis).await;
         }
         if self.fresh {
             let why = "only a colleague's question to an agent can get a draft";
@@ -194,7 +196,7 @@ impl DenyArgs {
         let id = given_or_only_request(context, &link, "deny", id).await?;
         let shows = typed_request_ref.as_ref() != Some(&id)
             && !context.globals.yes
-            && crate::prompt::can_ask();
+            && crate::terminal::prompt::can_ask();
         let answer_options =
             RequestAnswerOptions { reason, shows, ..RequestAnswerOptions::default() };
         RequestSelectionArgs { id, all: false }
@@ -247,7 +249,7 @@ async fn take_back_only_approval(
     link: &DaemonLink<'_>,
 ) -> Result<Option<CliOutput>, CliError> {
     if context.globals.yes
-        || !crate::prompt::can_ask()
+        || !crate::terminal::prompt::can_ask()
         || !link.approvals().await.approvals.is_empty()
         || !link.call::<call::RequestList>(&ListRequests::WAITING).await?.requests.is_empty()
     {
@@ -256,7 +258,8 @@ async fn take_back_only_approval(
     let allowed = revoke::list_allowed(link).await;
     let Some((_, description)) = allowed.first() else { return Ok(None) };
 
-    let question = format!("Take back your approval for {}", crate::render::safe_line(description));
+    let question =
+        format!("Take back your approval for {}", crate::terminal::render::safe_line(description));
     let id = candidates::single_candidate("deny", "no request is waiting", allowed)?;
     if !context.confirm(&question).await? {
         return Ok(Some(CliOutput::declined()));
@@ -305,7 +308,7 @@ async fn given_or_only_request(
     let names = link.fetch_display_names(&waiting_requests).await;
     let describe_request = |request: &RequestView| match request {
         RequestView::Message(held) | RequestView::Task(held) => {
-            let who = match held.hold.outgoing_to {
+            let who = match &held.hold.outgoing_to {
                 Some(to) => format!("to {}", to.as_untrusted()),
                 None => names.format_address(&held.address),
             };

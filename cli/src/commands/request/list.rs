@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Approval, HeldAsk, NoticeFrom, RequestView};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{
+use crate::terminal::render::{
     CliOutput, OutputTable, TableCell, format_past_time, message, wrap_with_prefix,
 };
 
@@ -159,14 +159,18 @@ fn request_row(
     request: &RequestView,
 ) -> [TableCell; 6] {
     let held_request_row = |kind, ask: &HeldAsk| {
-        let recipient = match ask.hold.outgoing_to {
+        let recipient = match &ask.hold.outgoing_to {
             Some(to) if ask.hold.is_held_message() => to.one_line(400),
             _ => ask.to.to_string(),
         };
         [
             TableCell::id(ask.id),
             TableCell::new(kind),
-            TableCell::id(names.format_address(&ask.address)),
+            if ask.hold.unconfirmed && context.screen.tty {
+                TableCell::id(format!("unconfirmed {}@{}", ask.person, ask.label))
+            } else {
+                TableCell::id(names.format_address(&ask.address))
+            },
             TableCell::new(recipient),
             TableCell::new(format_past_time(&context.screen, ask.held_at)),
             TableCell::from_peer_text(&add_truncation_ellipsis(&ask.preview)),

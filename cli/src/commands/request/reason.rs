@@ -9,7 +9,7 @@ use messaging_ipc::shapes::RequestView;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::prompt;
+use crate::terminal::prompt;
 
 const NOT_SENT: &str =
     "Your reason is not sent: the sender only learns that you denied the request.";

@@ -9,8 +9,8 @@ use messaging_ipc::shapes::{HoldCause, RequestView};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::screen::OutputSettings;
+use crate::terminal::render::CliOutput;
+use crate::terminal::screen::OutputSettings;
 
 /// Shows all that has waited since a restore, and gives it one answer.
 pub(super) async fn answer(context: &CliContext, answer: Answer) -> Result<CliOutput, CliError> {

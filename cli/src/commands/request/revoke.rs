@@ -10,8 +10,8 @@ use messaging_ipc::scalars::Printable;
 
 use crate::context::DaemonLink;
 use crate::error::CliError;
-use crate::item::PendingRequestRef;
-use crate::render::CliOutput;
+use crate::input::item::PendingRequestRef;
+use crate::terminal::render::CliOutput;
 
 /// Takes back the approval with this id. Returns `None` if there is none, or if the id names something that waits.
 pub(super) async fn take_back(

@@ -8,11 +8,12 @@ use messaging_ipc::call;
 use messaging_ipc::methods::consent::ListRequests;
 use messaging_ipc::shapes::RequestView;
 
-use crate::address::person::find_person;
-use crate::address::{CliRecipient, own_person};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::{candidates, prompt};
+use crate::input::address::person::find_person;
+use crate::input::address::{CliRecipient, own_person};
+use crate::input::candidates;
+use crate::terminal::prompt;
 
 /// Returns the only waiting request from the person or agent `typed`, or `None` if that names nobody.
 ///
@@ -41,7 +42,7 @@ pub(super) async fn only_request_from(
         }
         RequestView::Message(held) | RequestView::Task(held)
             if held.hold.is_held_message()
-                && held.hold.outgoing_to.is_some_and(|to| {
+                && held.hold.outgoing_to.as_ref().is_some_and(|to| {
                     to.as_untrusted() == typed
                         || to.as_untrusted().split('/').next() == Some(&typed)
                 }) =>

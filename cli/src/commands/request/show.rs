@@ -12,14 +12,14 @@ use messaging_ipc::call;
 use messaging_ipc::methods::consent::GetRequest;
 use messaging_ipc::shapes::RequestView;
 
-use crate::answering::held::HeldMessage;
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::item::PendingRequestRef;
-use crate::render::CliOutput;
-use crate::render::detail::{render_choices, render_detail};
-use crate::screen::OutputSettings;
+use crate::help::complete;
+use crate::input::item::PendingRequestRef;
+use crate::mail::answering::held::HeldMessage;
+use crate::terminal::render::CliOutput;
+use crate::terminal::render::detail::{render_choices, render_detail};
+use crate::terminal::screen::OutputSettings;
 
 /// Show a request that is waiting for your approval
 ///

@@ -18,13 +18,13 @@ use messaging_share::{ShareHarness, SharedFiles};
 use serde_json::json;
 
 use super::describe_files;
+use crate::agents::offers::look_up_person;
+use crate::agents::shares::refused::describe_refused;
+use crate::computer::control::logout;
+use crate::computer::protected_folders::FolderAccessRequest;
 use crate::context::{CliContext, DaemonLink};
-use crate::control::logout;
 use crate::error::CliError;
-use crate::offers::look_up_person;
-use crate::protected_folders::FolderAccessRequest;
-use crate::render::{CliOutput, safe_line};
-use crate::shares::refused::describe_refused;
+use crate::terminal::render::{CliOutput, safe_line};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct ShareAddArgs {
@@ -185,7 +185,7 @@ impl ShareAddArgs {
             SessionName::parse(&format!("{base}-ask")).ok()
         };
         match self.name.clone().or_else(default) {
-            Some(name) if [crate::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) => {
+            Some(name) if [crate::mail::mailbox::DEFAULT, "mcp"].contains(&name.as_str()) => {
                 Err(CliError::usage(
                     format!("\"{name}\" is the default name of a terminal or an agent"),
                     "choose another name.",

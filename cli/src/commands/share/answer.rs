@@ -19,7 +19,7 @@ use messaging_share::{Exchange, Question};
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// The age at which a run's folder must have been left by a killed process.
 const ABANDONED: Duration = Duration::from_secs(3_600);

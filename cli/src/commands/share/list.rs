@@ -5,10 +5,10 @@ use messaging_share::RunnerSettings;
 use serde_json::json;
 
 use super::describe_files;
+use crate::agents::shares::{ListedShare, OFF};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, safe_line};
-use crate::shares::{ListedShare, OFF};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, safe_line};
 
 pub(super) async fn run(context: &CliContext) -> Result<CliOutput, CliError> {
     let shares = ListedShare::fetch_all(context, &context.connect().await?).await?;

@@ -13,13 +13,13 @@ use messaging_ipc::scalars::{Count, Target};
 use messaging_ipc::shapes::{TaskListItem, TaskRole};
 use messaging_worker::WorkerAwaitingReview;
 
-use crate::address::suggest::suggest_agent;
-use crate::address::{self, CliRecipient};
-use crate::candidates;
+use crate::agents::workers::caller::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::item::{self, MailboxItemRef};
-use crate::workers::caller::WorkerApiClient;
+use crate::input::address::suggest::suggest_agent;
+use crate::input::address::{self, CliRecipient};
+use crate::input::candidates;
+use crate::input::item::{self, MailboxItemRef};
 
 /// What a name stands for.
 pub(super) enum CommandTarget {
@@ -138,7 +138,8 @@ pub(super) async fn only_agent(
     let mut candidates = BTreeMap::new();
     for agent in caller.link.call::<call::AgentsList>(&ListAgents::CURRENT).await?.agents {
         let harness = agent.client.as_ref().map_or("", |client| client.as_str());
-        if agent.state != AgentState::Kept && agent.agent.as_str() != crate::mailbox::DEFAULT {
+        if agent.state != AgentState::Kept && agent.agent.as_str() != crate::mail::mailbox::DEFAULT
+        {
             candidates.insert(agent.agent.clone(), harness.to_owned());
         }
     }

@@ -8,11 +8,12 @@ use messaging_core::ids::SessionName;
 use messaging_core::peer_text::one_line;
 use messaging_worker::{WorkerRequest, WorktreeBase};
 
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::{launch, require_ended_worktree};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::{launch, require_ended_worktree};
-use crate::{access, prompt};
+use crate::invocation::access;
+use crate::terminal::prompt;
 
 /// Resolves a base, and asks about the programs that its unmerged work chooses. `None` if the person declines.
 pub(super) async fn resolve_and_confirm(

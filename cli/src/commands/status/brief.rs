@@ -7,9 +7,9 @@ use messaging_actions::wording::count_with_noun;
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 use messaging_worker::WorkerNextStep;
 
-use crate::render::{self, KeyValueList};
-use crate::screen::{OutputSettings, TextStyle};
-use crate::status_report::{StatusCommandData, relay_remedy};
+use crate::computer::status_report::{StatusCommandData, relay_remedy};
+use crate::terminal::render::{self, KeyValueList};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// The most lines that needs take, so that the workers stay on the screen.
 const NEED_LINES: usize = 7;
@@ -77,7 +77,7 @@ impl StatusCommandData {
             facts.add_styled("Relay", self.describe_relay(screen), TextStyle::Warn);
             facts.add("Next", next);
         } else if let Some(delay) = self.status.delay {
-            facts.add("Unsent", delay.meaning()).add("Next", crate::waiting::remedy(delay));
+            facts.add("Unsent", delay.meaning()).add("Next", crate::mail::waiting::remedy(delay));
         }
         facts
     }

@@ -11,10 +11,11 @@ use messaging_ipc::shapes::TaskRole;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::item::{MailboxItemRef, should_search_all_agents};
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
-use crate::{complete, sending};
+use crate::help::complete;
+use crate::input::item::{MailboxItemRef, should_search_all_agents};
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending;
+use crate::terminal::render::CliOutput;
 
 /// Cancel one of your tasks, or a task of any agent on this device
 ///

@@ -15,14 +15,14 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
 
-use crate::address::CliRecipient;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::task::authors::TaskTextFencer;
-use crate::render::{CliOutput, OutputTable, TableCell, format_past_time};
-use crate::screen::TextStyle;
+use crate::help::complete;
+use crate::input::address::CliRecipient;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::task::authors::TaskTextFencer;
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::screen::TextStyle;
 
 /// List tasks, most recently updated first
 ///

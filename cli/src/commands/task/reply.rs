@@ -16,11 +16,12 @@ use messaging_worker::offer;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::item::MailboxItemRef;
-use crate::mailbox::CliMailbox;
-use crate::render::CliOutput;
-use crate::sending::{self, outcome};
-use crate::{body, complete};
+use crate::help::complete;
+use crate::input::body;
+use crate::input::item::MailboxItemRef;
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::{self, outcome};
+use crate::terminal::render::CliOutput;
 
 /// Send an answer or a correction for a task that you requested
 ///
@@ -77,7 +78,7 @@ impl TaskReplyArgs {
             )
         });
         let result = sending::single_result(
-            crate::files::finish_uploads(context, stored, send_result).await?,
+            crate::mail::files::finish_uploads(context, stored, send_result).await?,
         )?;
         let recipient_name =
             link.fetch_display_names(&result.to).await.with_person_name(&result.to);

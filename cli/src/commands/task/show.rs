@@ -16,16 +16,16 @@ use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::{A2aObject, TaskStatus};
 
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::item::{MailboxItemRef, should_search_all_agents};
-use crate::mailbox::CliMailbox;
-use crate::render::detail::render_choices;
-use crate::render::task::authors::TaskTextFencer;
-use crate::render::task::{render_unread_follow_ups, report_task};
-use crate::render::{CliOutput, truncate_to_width, wrap_with_prefix};
-use crate::screen::OutputSettings;
+use crate::help::complete;
+use crate::input::item::{MailboxItemRef, should_search_all_agents};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::detail::render_choices;
+use crate::terminal::render::task::authors::TaskTextFencer;
+use crate::terminal::render::task::{render_unread_follow_ups, report_task};
+use crate::terminal::render::{CliOutput, truncate_to_width, wrap_with_prefix};
+use crate::terminal::screen::OutputSettings;
 
 /// Show a task's state, messages and results
 ///
@@ -71,11 +71,11 @@ impl TaskShowArgs {
         let names = link.fetch_display_names(&found).await;
         let mut report = report_task(&context.screen, &names, &found);
         if let Some(folder) = &self.save {
-            let author = crate::untrusted::author(&found.task.peer);
+            let author = crate::terminal::untrusted::author(&found.task.peer);
             let saved_files =
-                crate::files::save(context, folder, &found.task.results(), author).await?;
+                crate::mail::files::save(context, folder, &found.task.results(), author).await?;
             report.text +=
-                &crate::files::describe_saved_files(&context.screen, author, &saved_files);
+                &crate::mail::files::describe_saved_files(&context.screen, author, &saved_files);
             let steps = super::apply::warnings_and_next_steps(&found.task, folder, &saved_files);
             if !steps.is_empty() {
                 // The steps hold paths that the peer chose.

@@ -12,13 +12,13 @@ use messaging_ipc::shapes::TaskRecord;
 use tokio::time::{Instant, timeout};
 
 use super::show;
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::item::MailboxItemRef;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, task};
+use crate::help::complete;
+use crate::input::item::MailboxItemRef;
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, task};
 
 /// Wait until a task ends or needs your input, then show it
 ///
@@ -52,7 +52,7 @@ impl TaskWaitArgs {
         let mailbox_key = mailbox.open(&link).await?;
         let id = match self.id {
             Some(id) => id.resolve_task_id(&link, &mailbox_key).await?,
-            None => crate::item::last_sent_task(&link, &mailbox_key).await?,
+            None => crate::input::item::last_sent_task(&link, &mailbox_key).await?,
         };
         let mut fetched_task = show::subscribe_and_fetch(&link, &mailbox, id).await?;
         let names = link.fetch_display_names(&fetched_task).await;

@@ -7,11 +7,11 @@ use messaging_tau_hub::{TauContact, TauLogEntry, contact_actions, outbox};
 use serde_json::json;
 
 use super::{open, parse_address};
-use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell};
-use crate::untrusted;
+use crate::input::body::{self, TextPurpose};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell};
+use crate::terminal::untrusted;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct TauAddressArgs {

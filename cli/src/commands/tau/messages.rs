@@ -8,11 +8,11 @@ use messaging_tau_hub::{TauEnvelopeDirection, TauLogEntry, contact_actions, outb
 use serde_json::json;
 
 use super::{open, parse_address};
-use crate::body::{self, TextPurpose};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, format_past_time, wrap_with_prefix};
-use crate::screen::TextStyle;
+use crate::input::body::{self, TextPurpose};
+use crate::terminal::render::{CliOutput, format_past_time, wrap_with_prefix};
+use crate::terminal::screen::TextStyle;
 
 pub(super) const WAITING: &str =
     "Their spine has not taken it yet. The hub keeps trying for 24 hours.";

@@ -16,7 +16,7 @@ use serde_json::json;
 use super::{open, parse_address};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, safe_line};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, safe_line};
 
 const COMMAND_RISK: &str = "Their text is its input, and its output goes back without your review. Use a command that has no tools.";
 

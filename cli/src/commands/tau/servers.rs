@@ -13,7 +13,7 @@ use messaging_tau_spine::TauSpineServerFlags;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
+use crate::mail::mailbox::CliMailbox;
 
 /// `EX_UNAVAILABLE` of sysexits.h.
 const ALREADY_RUNNING: u8 = 69;

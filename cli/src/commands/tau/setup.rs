@@ -12,8 +12,8 @@ use serde_json::{Value, json};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList};
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 const NO_SPINE: &str = "No spine is set up, or its token is missing. Run `messaging tau init \
                         --name NAME --spine URL --token-file FILE`.";

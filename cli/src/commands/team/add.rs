@@ -7,8 +7,8 @@ use messaging_ipc::methods::team::Add as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team;
+use crate::people::team;
+use crate::terminal::render::CliOutput;
 
 /// Add a device to the team as a member, using its device card
 ///

@@ -6,7 +6,7 @@ use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// Discard the keys that were prepared for joining or creating a team
 ///

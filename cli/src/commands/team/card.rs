@@ -7,8 +7,8 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::{ADD_A_RELAY, CliError};
-use crate::render::CliOutput;
-use crate::team;
+use crate::people::team;
+use crate::terminal::render::CliOutput;
 
 /// Print the team card, which identifies the team and its relay and is not secret
 ///

@@ -11,7 +11,7 @@ use messaging_ipc::scalars::Count;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::{CliOutput, KeyValueList};
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Finish joining a team after an admin has added this device
 ///

@@ -9,9 +9,9 @@ use messaging_ipc::methods::team::Create as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList};
-use crate::team::{self, relay};
+use crate::mail::mailbox::CliMailbox;
+use crate::people::team::{self, relay};
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Create a team on a relay, with this device as its first admin
 ///

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team::membership::fetch_daemon_status;
-use crate::team::{self, member_name};
+use crate::people::team::membership::fetch_daemon_status;
+use crate::people::team::{self, member_name};
+use crate::terminal::render::CliOutput;
 
 /// Stop waiting for the members who have not moved to the team's new host
 ///

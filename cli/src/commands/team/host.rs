@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::json;
 
+use crate::computer::tailscale::{self, TailscaleRoute};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::tailscale::{self, TailscaleRoute};
-use crate::team::hosted_relay::{
+use crate::people::team::hosted_relay::{
     HostingPlan, RelayAddressArgs, address, host_relay, save_and_reload,
 };
+use crate::terminal::render::CliOutput;
 
 /// How long the relay may take to release its port.
 const STOP: Duration = Duration::from_secs(5);

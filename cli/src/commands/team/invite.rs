@@ -3,8 +3,8 @@
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team::invitee::InviteeArgs;
+use crate::people::team::invitee::InviteeArgs;
+use crate::terminal::render::CliOutput;
 
 /// Create an invite ticket that lets one device of a person join the team
 ///

@@ -8,15 +8,15 @@ use messaging_ipc::call;
 use messaging_ipc::methods::team::Join as Params;
 
 use crate::context::CliContext;
-use crate::devices::confirming::ConfirmDevicesArgs;
-use crate::devices::history;
-use crate::devices::inviter::{InvitingDevice, suggest_asking_inviter};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::input::PastedInput;
-use crate::mailbox::CliMailbox;
-use crate::render::{CliOutput, KeyValueList};
-use crate::team;
+use crate::mail::mailbox::CliMailbox;
+use crate::people::devices::confirming::ConfirmDevicesArgs;
+use crate::people::devices::history;
+use crate::people::devices::inviter::{InvitingDevice, suggest_asking_inviter};
+use crate::people::team;
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Join a team with an invite ticket
 ///

@@ -9,13 +9,13 @@ use messaging_ipc::methods::team::OneMachine;
 use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::RelayState;
 
+use crate::computer::home::team_archive;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::home::team_archive;
-use crate::render::{CliOutput, path};
-use crate::team;
-use crate::team::membership::fetch_daemon_status;
-use crate::team::only_person::OnePersonTeam;
+use crate::people::team;
+use crate::people::team::membership::fetch_daemon_status;
+use crate::people::team::only_person::OnePersonTeam;
+use crate::terminal::render::{CliOutput, path};
 
 const UNUSABLE: &str = "This device can no longer work in its team. Archive the team's keys and messages, and start over.";
 const ONLY_PERSON: &str =

@@ -4,12 +4,14 @@
 use messaging_core::roster::Role;
 use messaging_ipc::shapes::Member;
 
+use crate::computer::status_report::ADD_AN_ADMIN;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, OutputTable, TableCell, format_future_time, format_past_time};
-use crate::screen::TextStyle;
-use crate::status_report::ADD_AN_ADMIN;
-use crate::team::{self, role_name};
+use crate::people::team::{self, role_name};
+use crate::terminal::render::{
+    CliOutput, OutputTable, TableCell, format_future_time, format_past_time,
+};
+use crate::terminal::screen::TextStyle;
 
 /// List the team's devices and open invites
 ///

@@ -8,8 +8,8 @@ use messaging_ipc::methods::team::Pair as Params;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team;
+use crate::people::team;
+use crate::terminal::render::CliOutput;
 
 /// Ask to join a team without a ticket, by printing a device card for an admin
 ///

@@ -6,7 +6,7 @@ use messaging_ipc::params::Nothing;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{CliOutput, KeyValueList};
+use crate::terminal::render::{CliOutput, KeyValueList};
 
 /// Generate this device's keys before creating a team, so that a relay can allow the device
 ///

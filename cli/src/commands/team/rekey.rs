@@ -8,8 +8,9 @@ use messaging_ipc::methods::team::OneMachine;
 use super::TeamDeviceRef;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, team};
+use crate::help::complete;
+use crate::people::team;
+use crate::terminal::render::CliOutput;
 
 /// Revoke another device's encryption key, if you suspect that it was stolen
 ///

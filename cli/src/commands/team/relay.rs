@@ -6,9 +6,9 @@ use messaging_core::route::RelayRoute;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{self, CliOutput};
-use crate::team::relay::{parse_pin, set, with_tls_if_pinned};
-use crate::team::token::RendezvousTokenArgs;
+use crate::people::team::relay::{parse_pin, set, with_tls_if_pinned};
+use crate::people::team::token::RendezvousTokenArgs;
+use crate::terminal::render::{self, CliOutput};
 
 /// Put the team on a relay, or follow a relay that moved
 ///
@@ -42,8 +42,8 @@ impl TeamRelayArgs {
         let url = with_tls_if_pinned(self.url, self.key);
         let token = self.token.read_for_route(self.route.as_ref())?;
         let servers = self.route.as_ref().map(|route| &route.rendezvous);
-        crate::team::token::save(context, token.as_ref(), servers)?;
-        crate::team::reach::note_route(context, self.route.as_ref());
+        crate::people::team::token::save(context, token.as_ref(), servers)?;
+        crate::people::team::reach::note_route(context, self.route.as_ref());
         let set_result = set(&context.connect().await?, url, self.key, self.route).await?;
         let next_step_hint = match &set_result.previous {
             None => "Next: invite a teammate with `messaging team invite <person>`.",

@@ -10,11 +10,11 @@ use messaging_ipc::shapes::Member;
 use serde_json::json;
 
 use super::TeamDeviceRef;
-use crate::complete;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::team::{self, member_name};
+use crate::help::complete;
+use crate::people::team::{self, member_name};
+use crate::terminal::render::CliOutput;
 
 /// Remove a device from the team, or a person with all their devices
 ///

@@ -7,10 +7,10 @@ use messaging_core::ids::Ulid;
 use messaging_ipc::call;
 use messaging_ipc::methods::team::Revoke as Params;
 
-use crate::complete;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Revoke an invite, so that its ticket no longer works
 ///
@@ -30,7 +30,7 @@ pub(crate) struct TeamRevokeArgs {
 impl TeamRevokeArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        if !crate::team::host_wait::confirm_change(context, &link).await? {
+        if !crate::people::team::host_wait::confirm_change(context, &link).await? {
             return Ok(CliOutput::declined());
         }
 

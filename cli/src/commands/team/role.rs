@@ -10,8 +10,9 @@ use messaging_ipc::methods::team::SetRole as Params;
 use super::TeamDeviceRef;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::{complete, team};
+use crate::help::complete;
+use crate::people::team;
+use crate::terminal::render::CliOutput;
 
 /// Change a device's role to admin or member
 ///

@@ -9,11 +9,12 @@ use messaging_transcripts::{ChangeStory, CodeChange, GitIdentity, TranscriptCata
 use super::TracedPlace;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::safe_line;
-use crate::screen::TextStyle;
-use crate::why_page::PageStyle;
-use crate::why_page::list::{ChangeList, PAGE_LENGTH};
-use crate::{passages, prompt};
+use crate::terminal::prompt;
+use crate::terminal::render::safe_line;
+use crate::terminal::screen::TextStyle;
+use crate::why::passages;
+use crate::why::why_page::PageStyle;
+use crate::why::why_page::list::{ChangeList, PAGE_LENGTH};
 
 /// A change in the list.
 #[derive(Clone, Copy)]

@@ -11,18 +11,20 @@ use messaging_transcripts::{
 };
 
 use super::{TracedPlace, WhyArgs};
-use crate::address::person::{find_person, mailbox_of};
-use crate::address::{CliRecipient, own_person};
-use crate::authors::OtherAuthor;
 use crate::commands::ask::AskArgs;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::passages::format_day;
-use crate::render::CliOutput;
-use crate::render::question::{render_question, render_section};
-use crate::why_page::wording::history_limit;
-use crate::why_page::{PageStyle, StoryPage};
-use crate::{earlier_questions, last_read, prompt};
+use crate::input::address::person::{find_person, mailbox_of};
+use crate::input::address::{CliRecipient, own_person};
+use crate::mail::last_read;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
+use crate::terminal::render::question::{render_question, render_section};
+use crate::why::authors::OtherAuthor;
+use crate::why::earlier_questions;
+use crate::why::passages::format_day;
+use crate::why::why_page::wording::history_limit;
+use crate::why::why_page::{PageStyle, StoryPage};
 
 /// How many of the earlier questions about a line are shown.
 const MAX_EARLIER: usize = 5;

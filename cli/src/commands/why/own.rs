@@ -12,10 +12,11 @@ use super::{TracedPlace, WhyArgs};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::{CliOutput, safe_line};
-use crate::why_page::list::{ChangeList, PAGE_LENGTH};
-use crate::why_page::{PageStyle, StoryPage};
-use crate::{history_retention, pager, passages};
+use crate::terminal::pager;
+use crate::terminal::render::{CliOutput, safe_line};
+use crate::why::why_page::list::{ChangeList, PAGE_LENGTH};
+use crate::why::why_page::{PageStyle, StoryPage};
+use crate::why::{history_retention, passages};
 
 /// Shows the change with this index. `is_listed` says that the person has seen the others.
 pub(super) async fn show(

@@ -13,13 +13,14 @@ use messaging_ipc::scalars::List;
 use messaging_runtime::stop::TerminationSignals;
 use messaging_worker::{WorkerError, WorkerWindow};
 
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::launch;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::launch;
-use crate::{complete, prompt};
+use crate::help::complete;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
 
 /// Open a worker's conversation in its harness's own window
 ///

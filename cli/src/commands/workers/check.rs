@@ -15,13 +15,13 @@ use messaging_worker::{CheckObserver, MergeError};
 
 use super::merge::merge_error;
 use super::work::{FoundWork, WorkName};
-use crate::complete;
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::fence_worker_text;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
 
 /// Run your tests on what merging a worker's work would produce
 ///

@@ -16,15 +16,15 @@ use messaging_worker::{WorkerRecordFolder, WorkerRunRecord, WorkerStage, Worktre
 use serde_json::json;
 
 use super::work::{WorkName, imported_worktree_name, worktree_without_worker};
-use crate::complete;
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::require_ended_worktree;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
-use crate::render::CliOutput;
-use crate::screen::OutputSettings;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::require_ended_worktree;
-use crate::workers::text::fence_worker_text;
+use crate::help::complete;
+use crate::terminal::render::CliOutput;
+use crate::terminal::screen::OutputSettings;
 
 /// Delete a worker's worktree and branch, with its unmerged work
 ///

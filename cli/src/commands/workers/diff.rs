@@ -7,18 +7,20 @@ use std::io::{self, IsTerminal as _, Write as _};
 use clap_complete::ArgValueCompleter;
 use messaging_actions::patch_whitespace::reveal_whitespace;
 use messaging_actions::workers::current_folder;
+use messaging_core::ids::SessionName;
 use messaging_core::peer_text::{neutral, one_line};
 use messaging_worker::{WorkDiff, Worktree};
 use serde_json::json;
 
 use super::review::{escape_worker_text, worktree_error};
 use super::work::{FoundWork, WorkName};
+use crate::agents::workers::caller::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::screen::{OutputSettings, TextStyle};
-use crate::workers::caller::WorkerApiClient;
-use crate::{complete, pager};
+use crate::help::complete;
+use crate::terminal::pager;
+use crate::terminal::render::CliOutput;
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// Print the changes in a worker's worktree as a patch, also while it runs
 ///

@@ -13,13 +13,13 @@ use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord}
 use serde_json::json;
 
 use super::review::escape_worker_text;
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::launch;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::sending::{MailOrTask, MessageArgs};
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::launch;
-use crate::workers::text::fence_worker_text;
+use crate::mail::sending::{MailOrTask, MessageArgs};
+use crate::terminal::render::CliOutput;
 
 /// Hands a conflict or a failed check back to a worker, or else shows what is left to fix.
 pub(super) async fn send(

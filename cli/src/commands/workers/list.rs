@@ -16,11 +16,11 @@ use messaging_worker::{
 use serde::Serialize;
 use serde_json::json;
 
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::{self, fence_worker_text};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{self, CliOutput};
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::{self, fence_worker_text};
+use crate::terminal::render::{self, CliOutput};
 
 /// A worker in the JSON list.
 #[derive(Serialize)]

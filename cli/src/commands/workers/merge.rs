@@ -16,12 +16,14 @@ use super::check::{failed_check_remedy, run_with_check_observer};
 use super::follow_up;
 use super::review::{escape_worker_text, untrusted_cause_error};
 use super::work::{FoundWork, WorkName};
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::fence_worker_text;
-use crate::{access, complete, prompt};
+use crate::help::complete;
+use crate::invocation::access;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
 
 /// Commit a worker's work to your current branch
 ///

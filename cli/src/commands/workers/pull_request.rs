@@ -17,12 +17,15 @@ use super::check::run_with_check_observer;
 use super::merge::{CommitArgs, ask_worker_to_resolve, merge_error};
 use super::review::untrusted_cause_error;
 use super::work::{FoundWork, WorkName};
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::{self, CliOutput};
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::fence_worker_text;
-use crate::{access, body, complete, prompt, screen};
+use crate::help::complete;
+use crate::input::body;
+use crate::invocation::access;
+use crate::terminal::render::{self, CliOutput};
+use crate::terminal::{prompt, screen};
 
 /// Push a worker's work to a new branch, and open a pull request
 ///

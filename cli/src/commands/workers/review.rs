@@ -11,11 +11,11 @@ use messaging_runtime::files::PathError;
 use messaging_worker::{RUN_SEPARATOR, WorkerRunRecord, read_log_end};
 use serde_json::json;
 
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::fence_worker_text;
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::render::CliOutput;
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::fence_worker_text;
+use crate::terminal::render::CliOutput;
 
 /// Prints the logs of a worker's runs, and with `follow` every later line until the worker ends.
 pub(super) async fn print_logs(
@@ -89,8 +89,8 @@ pub(super) async fn given_or_only_worker(
     if let Some(name) = name {
         return Ok(name);
     }
-    crate::candidates::require_terminal(verb)?;
-    crate::access::require_person(context)?;
+    crate::input::candidates::require_terminal(verb)?;
+    crate::invocation::access::require_person(context)?;
 
     let workers = caller.list(true).await?;
     let running =
@@ -108,7 +108,7 @@ pub(super) async fn given_or_only_worker(
     let waiting_workers =
         waiting.map(|worker| (worker.record.handle().to_string(), worker.report()));
 
-    let name = crate::candidates::single_candidate(
+    let name = crate::input::candidates::single_candidate(
         verb,
         "no worker has changes",
         waiting_workers.chain(running_workers),

@@ -16,13 +16,13 @@ use messaging_ipc::shapes::{TaskRecord, TaskRole, Worker};
 use messaging_worker::{WorkerRunRecord, Worktree, failure_description, worktrees};
 
 use super::review::{given_or_only_worker, untrusted_cause_error};
-use crate::address::CliRecipient;
+use crate::agents::workers::caller::WorkerApiClient;
+use crate::agents::workers::text::fence_worker_text;
+use crate::agents::workers::{require_ended_worktree, require_worktree};
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::item::{self, MailboxItemRef};
-use crate::workers::caller::WorkerApiClient;
-use crate::workers::text::fence_worker_text;
-use crate::workers::{require_ended_worktree, require_worktree};
+use crate::input::address::CliRecipient;
+use crate::input::item::{self, MailboxItemRef};
 
 /// A worker, a worktree or a task's id, or else the address of an offer.
 #[derive(Clone, Debug)]

@@ -7,9 +7,7 @@ use messaging_core::ids::{SessionAddress, SessionName, Ulid};
 use messaging_core::peer_text::one_line;
 use messaging_ipc::methods::exchange::{ExchangeParty, ExchangeState, ExchangeStep, OpenExchange};
 use messaging_ipc::methods::people::AgentState;
-use messaging_ipc::shapes::{
-    Direction, HoldCause, InboxStage, RequestView,
-};
+use messaging_ipc::shapes::{Direction, HoldCause, InboxStage, RequestView};
 use serde::Serialize;
 
 use super::{AttentionItemSummary, AttentionKind, QuestionWording, TEXT_CHARS};

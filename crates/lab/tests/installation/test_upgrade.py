@@ -32,8 +32,9 @@ def exchange_mail_tasks_and_chats(one, other):
         assert receiver.got(f"mail of {sender.name}")
 
         task = sender.cli("task", "send", f"{receiver.name}/cli", "Count the rows.", "--wait=delivered")["taskId"]
-        receiver.cli("task", "update", task, "--state", "completed", "--message", "Twelve.")
-        assert "Twelve." in sender.run("task", "wait", task).stdout
+        assert task in [one["id"] for one in receiver.cli("task", "list", "--all")["tasks"]]
+        sender.cli("task", "cancel", task, "--yes")
+        assert until(lambda r=receiver, t=task: "canceled" in r.run("task", "show", t).stdout)
 
         sender.cli("dm", receiver.name, f"chat of {sender.name}")
         assert until(lambda s=sender, r=receiver: f"chat of {s.name}" in r.run("chat", s.name).stdout)

@@ -17,7 +17,7 @@ use messaging_ipc::shapes::{ConvEntry, Direction};
 use super::transcript::{self, AgentTranscriptEntry};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::render::CliOutput;
+use crate::terminal::render::CliOutput;
 
 /// The entries that were seen, each with the time of its last change.
 #[derive(Default)]
@@ -55,7 +55,7 @@ pub(super) async fn follow<'c>(
         for entry in entries.iter().filter(|entry| !(context.globals.json && entry.is_post())) {
             let json = entry.to_json();
             link.load_names(&mut names, &json).await;
-            let screen = crate::screen::OutputSettings {
+            let screen = crate::terminal::screen::OutputSettings {
                 now: messaging_runtime::clock::wall(),
                 header: false,
                 ..context.screen.clone()
@@ -157,7 +157,7 @@ async fn fetch_changes(
 
     if params.conversation.is_none() {
         // A removed device refuses the subscription, and posts nothing new.
-        let _ = link.call::<call::ConvSubscribe>(&Subscribe::default().into()).await;
+        let _ = link.call::<call::ConvSubscribe>(&Subscribe::default()).await;
         let mut posts = link.find_chat_lines(&FindLines::of_agent(params.agent.clone())).await;
         posts.retain(|line| updated_seen_entries.0.insert((line.id, false), line.at).is_none());
         posts.truncate(most.unwrap_or(usize::MAX));

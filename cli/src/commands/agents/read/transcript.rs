@@ -11,12 +11,14 @@ use messaging_ipc::methods::task::GetAny;
 use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, Direction};
 use serde_json::{Map, Value, json};
 
-use crate::chat_view::transcript::state_word;
 use crate::context::DaemonLink;
 use crate::error::CliError;
-use crate::render::message::render_attachment_list;
-use crate::render::{OutputTable, TableCell, format_past_time, safe_line, wrap_with_prefix};
-use crate::screen::{OutputSettings, TextStyle};
+use crate::mail::chat_view::transcript::state_word;
+use crate::terminal::render::message::render_attachment_list;
+use crate::terminal::render::{
+    OutputTable, TableCell, format_past_time, safe_line, wrap_with_prefix,
+};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// What an entry is.
 enum TranscriptSource {
@@ -53,7 +55,7 @@ pub(super) async fn fetch_full_entries(
         };
         let decision = match *listed {
             ConvEntry::Mail { id, stage, code, direction: Direction::Out, .. } => {
-                crate::sending::outcome::fetch_decision(link, id, stage, code).await
+                crate::mail::sending::outcome::fetch_decision(link, id, stage, code).await
             }
             _ => None,
         };

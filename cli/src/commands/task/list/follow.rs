@@ -18,12 +18,12 @@ use super::{CliTaskFilter, render_table};
 use crate::commands::task::show::describe_artifact_update;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::mailbox::CliMailbox;
-use crate::render::task::authors::TaskTextFencer;
-use crate::render::{
+use crate::mail::mailbox::CliMailbox;
+use crate::terminal::render::task::authors::TaskTextFencer;
+use crate::terminal::render::{
     CliOutput, LocalTimeFormatter, safe_line, timestamp, truncate_to_width, wrap_with_prefix,
 };
-use crate::screen::{OutputSettings, TextStyle};
+use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// The page size for fetching the changes missed while disconnected.
 const PAGE: u64 = 100;

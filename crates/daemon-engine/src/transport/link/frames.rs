@@ -98,7 +98,7 @@ pub(crate) fn on_frame(
             }
             key_directory::on_hello_refused(engine, cx, error.code)
         }
-        (RelayLinkPhase::Welcomed { .. }, frame) => on_member_frame(engine, cx, frame, text),
+        (RelayLinkPhase::Welcomed { .. }, frame) => on_member_frame(engine, cx, frame),
         _ => Ok(()),
     }
 }
@@ -189,7 +189,6 @@ fn on_member_frame(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     frame: RelayFrame,
-    text: &str,
 ) -> Result<(), StoreError> {
     match frame {
         RelayFrame::Roster(page) => roster::on_roster_page(engine, cx, page),

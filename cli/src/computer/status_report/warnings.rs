@@ -1,0 +1,54 @@
+//! The warnings with which every form of the status begins.
+
+use messaging_actions::wording::describe_judge_failure;
+use messaging_core::code::Code;
+
+use super::StatusCommandData;
+use crate::error::CliError;
+use crate::terminal::render::KeyValueList;
+use crate::terminal::screen::TextStyle;
+
+impl StatusCommandData {
+    /// Lists the warnings with which every form of the status begins.
+    pub(crate) fn warning_rows(&self) -> KeyValueList {
+        let mut facts = KeyValueList::default();
+        for alarm in self.alarms() {
+            facts.add_styled("Alarm", alarm, TextStyle::Bad);
+        }
+        if let Some(failure) = &self.status.judge_failure {
+            facts.add_styled("Judge", describe_judge_failure(failure), TextStyle::Bad);
+        }
+        match &self.route_failure {
+            Some(failure) if self.is_route_starting && failure.code == Code::RelayUnavailable => {
+                facts.add_styled("Route", "connecting to the rendezvous server", TextStyle::Warn);
+            }
+            Some(CliError { message, remedy, .. }) => {
+                facts.add_styled("Route", format!("{message}; {remedy}"), TextStyle::Bad);
+            }
+            None => {}
+        }
+        if let Some(text) = self.describe_move() {
+            facts.add_styled("Moving", text, TextStyle::Warn);
+        }
+        for (label, problem) in &self.server_problems {
+            facts.add_styled(label, problem, TextStyle::Bad);
+        }
+        for advice in &self.channel_advice {
+            facts.add_styled("Channel", advice, TextStyle::Warn);
+        }
+        for text in self.turned_off.iter().filter_map(|notice| notice.line.as_ref()) {
+            facts.add_styled("Turned off", text, TextStyle::Warn);
+        }
+        facts
+    }
+
+    /// Names the devices that have yet to move to the team's new host.
+    pub(crate) fn describe_move(&self) -> Option<String> {
+        let names = self.awaited_devices.join(", ");
+        (!names.is_empty()).then(|| {
+            format!(
+                "changes to the team wait for {names} to connect to the new or restored host, for up to a week"
+            )
+        })
+    }
+}

@@ -1,0 +1,230 @@
+//! Shows a held message or a draft, and lets the person send, edit or discard it.
+//! Spec: §11 "Held messages"
+
+use std::path::Path;
+
+use messaging_actions::detail::{held_message, send_grant_hint};
+use messaging_core::code::Code;
+use messaging_core::ids::Ulid;
+use messaging_core::peer_text::PeerText;
+use messaging_draft::visible_text;
+use messaging_harness::unsent_answer::UnsentAnswer;
+use messaging_ipc::call;
+use messaging_ipc::methods::answer::AnswerText;
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, GetRequest, RequestText};
+use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
+
+use super::input::{self, UNKNOWN_KEY};
+use crate::context::{CliContext, DaemonLink};
+use crate::error::CliError;
+use crate::input::item::PendingRequestRef;
+use crate::mail::files;
+use crate::terminal::prompt;
+use crate::terminal::render::question::render_section;
+use crate::terminal::render::{CliOutput, safe_line};
+use crate::terminal::screen::OutputSettings;
+
+/// A message that waits for the person, with its whole content.
+pub(crate) struct HeldMessage {
+    summary: HeldAsk,
+    content: RequestText,
+    recipient: String,
+}
+
+/// What the person has done with it.
+pub(crate) enum HeldDecision {
+    Sent(CliOutput),
+    Discarded(CliOutput),
+    Later(CliOutput),
+}
+
+impl HeldDecision {
+    pub(crate) fn into_output(self) -> CliOutput {
+        let (Self::Sent(output) | Self::Discarded(output) | Self::Later(output)) = self;
+        output
+    }
+}
+
+impl HeldMessage {
+    /// Returns `None` unless the id is that of a held message.
+    pub(crate) async fn find(
+        link: &DaemonLink<'_>,
+        id: &PendingRequestRef,
+    ) -> Result<Option<Self>, CliError> {
+        let request = id.find_request(link).await.ok();
+        let Some(summary) = request.as_ref().and_then(held_message).cloned() else {
+            return Ok(None);
+        };
+        let content = link.call::<call::RequestGet>(&GetRequest { id: summary.id }).await?;
+        let recipient = summary.hold.outgoing_to.clone().unwrap_or_default().one_line(usize::MAX);
+        Ok(Some(Self { summary, content, recipient }))
+    }
+
+    fn id(&self) -> Ulid {
+        self.summary.id
+    }
+
+    fn is_draft(&self) -> bool {
+        self.summary.hold.cause == Some(HoldCause::Draft)
+    }
+
+    /// Prints the question that it answers.
+    pub(crate) fn show_question(&self, context: &CliContext) {
+        if let Some(question) = &self.content.question {
+            let heading = format!("{} asked:", self.recipient);
+            let screen = OutputSettings::for_questions();
+            context.print_to_stderr(&render_section(&screen, &heading, question.as_untrusted()));
+        }
+    }
+
+    /// Prints all that the recipient would get.
+    pub(crate) fn show(&self, context: &CliContext) {
+        let Self { summary, recipient, .. } = self;
+        let heading = match summary.hold.cause {
+            Some(HoldCause::Draft) => format!("The draft for {recipient}:"),
+            Some(HoldCause::AfterDenial) => format!(
+                "After you denied their request, your agent {} wrote to {recipient}:",
+                summary.agent
+            ),
+            _ => format!("Your agent {} wrote to {recipient}:", summary.agent),
+        };
+        input::show_outgoing_text(context, &heading, self.content.text.as_untrusted());
+    }
+
+    /// Shows it until the person decides. An edit that is not sent is offered again the next time.
+    pub(crate) async fn review(&self, context: &CliContext) -> Result<HeldDecision, CliError> {
+        let original = self.content.editable.as_ref().map_or("", PeerText::as_untrusted);
+        let kept = UnsentAnswer::of(&context.socket_location()?, self.id());
+        let mut edit = kept.as_ref().and_then(UnsentAnswer::load).map(|text| visible_text(&text));
+        let menu = [
+            Some("[s] send"),
+            (!original.is_empty()).then_some("[e] edit"),
+            (!self.content.files.is_empty()).then_some("[f] save the files"),
+            Some("[x] discard"),
+            Some("[Enter] later"),
+        ];
+        let menu = menu.into_iter().flatten().collect::<Vec<_>>().join("   ");
+
+        self.show(context);
+        let decision = loop {
+            if let Some(text) = &edit {
+                let heading = format!("In place of that text, {} gets yours:", self.recipient);
+                input::show_outgoing_text(context, &heading, text);
+            }
+            let typed = input::ask_menu(&menu).await?.unwrap_or_default();
+            match typed.to_ascii_lowercase().as_str() {
+                "" | "later" => return Ok(HeldDecision::Later(self.report_later())),
+                "s" | "send" => match self.send(context, edit.clone()).await {
+                    // The members of a channel have changed, or the message is gone.
+                    Err(fault) if matches!(fault.code, Code::InvalidState | Code::NotFound) => {
+                        return Err(explain_kept_edit(fault, edit.and(kept)));
+                    }
+                    Err(fault) => input::report(context, "Sending failed", &fault.message),
+                    Ok(output) => break HeldDecision::Sent(output),
+                },
+                "e" | "edit" if !original.is_empty() => {
+                    let text = input::edit(context, edit.as_deref().unwrap_or(original))?;
+                    edit = Some(visible_text(&text)).filter(|text| text != original.trim());
+                    match (&kept, &edit) {
+                        (Some(kept), Some(text)) => drop(kept.save(text)),
+                        (Some(kept), None) => kept.delete(),
+                        (None, _) => {}
+                    }
+                    if edit.is_none() {
+                        self.show(context);
+                    }
+                }
+                "f" if !self.content.files.is_empty() => {
+                    let folder = format!("messaging-{}", self.id());
+                    match self.save_files(context, Path::new(&folder)).await {
+                        Ok(text) => context.print_to_stderr(&text),
+                        Err(fault) => input::report(context, "Saving failed", &fault.message),
+                    }
+                }
+                "x" | "discard" if self.confirm_discard(context).await? => {
+                    break HeldDecision::Discarded(self.discard(context).await?);
+                }
+                "x" | "discard" => {}
+                _ => context.print_to_stderr(UNKNOWN_KEY),
+            }
+        };
+        kept.inspect(UnsentAnswer::delete);
+        Ok(decision)
+    }
+
+    /// Sends it, with `edit` in place of its text.
+    pub(crate) async fn send(
+        &self,
+        context: &CliContext,
+        edit: Option<String>,
+    ) -> Result<CliOutput, CliError> {
+        let too_long = CliError::usage("a message has 1 to 32,000 characters", "change the text.");
+        let text = edit.map(AnswerText::new).transpose().or(Err(too_long))?;
+        let answered = self.answer(context, Answer::Once, text).await?;
+        let output = CliOutput::of(&answered, format!("Sent to {}.\n", self.recipient));
+        Ok(match send_grant_hint(&self.summary) {
+            Some(hint) => output.with_note(hint),
+            None => output,
+        })
+    }
+
+    /// Asks only if the discard also denies a request.
+    async fn confirm_discard(&self, context: &CliContext) -> Result<bool, CliError> {
+        if self.is_draft() || self.content.question.is_none() {
+            return Ok(true);
+        }
+        prompt::confirm(&self.describe_discard(context).await?).await
+    }
+
+    pub(crate) async fn describe_discard(&self, context: &CliContext) -> Result<String, CliError> {
+        let params = AnswerRequest::new(self.id(), Answer::Decline);
+        Ok(context.connect().await?.call::<call::RequestAnswerPreview>(&params).await?.sentence)
+    }
+
+    pub(crate) async fn discard(&self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let answered = self.answer(context, Answer::Decline, None).await?;
+        let text = if self.is_draft() {
+            format!("The draft is discarded. The question from {} keeps waiting.\n", self.recipient)
+        } else {
+            format!("The message to {} is discarded, and your agent is told.\n", self.recipient)
+        };
+        Ok(CliOutput::of(&answered, text))
+    }
+
+    /// Writes its files into a folder, and returns the lines that say so.
+    pub(crate) async fn save_files(
+        &self,
+        context: &CliContext,
+        folder: &Path,
+    ) -> Result<String, CliError> {
+        let parts = A2aObject::of_parts(self.content.files.iter().cloned().map(Part::into_value));
+        let names = files::save(context, folder, &parts, self.summary.agent.as_str()).await?;
+        let paths = names.iter().map(|name| folder.join(name).display().to_string());
+        Ok(paths.fold(String::new(), |text, path| text + "saved " + &safe_line(&path) + "\n"))
+    }
+
+    async fn answer(
+        &self,
+        context: &CliContext,
+        answer: Answer,
+        text: Option<AnswerText>,
+    ) -> Result<Answered, CliError> {
+        let params = AnswerRequest { text, ..AnswerRequest::new(self.id(), answer) };
+        let answered = context.connect().await?.call::<call::RequestAnswer>(&params).await;
+        answered.map_err(|fault| {
+            fault.with_remedy_for_code(Code::Forbidden, "type the command in your own terminal.")
+        })
+    }
+
+    fn report_later(&self) -> CliOutput {
+        let text = format!("Nothing was sent. `messaging allow {}` shows it again.\n", self.id());
+        CliOutput { text, ..CliOutput::declined() }
+    }
+}
+
+fn explain_kept_edit(fault: CliError, kept: Option<UnsentAnswer>) -> CliError {
+    match kept {
+        Some(kept) => fault.with_remedy(format!("your edit is kept in {}.", kept.path.display())),
+        None => fault.with_remedy("see `messaging status`."),
+    }
+}

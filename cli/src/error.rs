@@ -327,12 +327,14 @@ impl From<Failure> for CliError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use messaging_ipc::error::{KEY_REVOKED, Refusal, RpcError};
+    use messaging_ipc::error::{Refusal, RpcError};
 
     #[test]
     fn revoked_key_error_keeps_its_remedy_in_every_command() {
-        for (message, step) in [(KEY_REVOKED, "own"), ("the task has ended", "other")] {
-            let refused = RpcError::from(Refusal::new(Code::InvalidState, message));
+        let revoked = Reason::KeyRevoked.refusal(Code::InvalidState);
+        let ended = Refusal::new(Code::InvalidState, "the task has ended");
+        for (refusal, step) in [(revoked, "own"), (ended, "other")] {
+            let refused = RpcError::from(refusal);
             let fault = CliError::from(ClientError::Refused(Box::new(refused))).with_remedy("own");
             assert_eq!(fault.with_remedy_for_code(Code::InvalidState, "other").remedy, step);
         }

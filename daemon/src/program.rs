@@ -88,7 +88,7 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     };
 
     // A supervising host decides by itself which version runs.
-    let program_file = ProgramFile::of_this_process().filter(|_| options.host.is_none());
+    let program_file = if options.host.is_none() { ProgramFile::of_this_process() } else { None };
     let mut successor = None;
     let is_stop_requested = Arc::new(AtomicBool::new(false));
 
@@ -111,7 +111,8 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
         };
         daemon.log().install();
         fatal::exit_on_panic(daemon.log().clone(), FATAL_EVENT);
-        let (home, log) = (daemon.home().clone(), daemon.log().clone());
+        let home = daemon.home().clone();
+        let log = daemon.log().clone();
         let replaced = async {
             match program_file {
                 Some(file) => file.wait_for_successor(home, log).await,

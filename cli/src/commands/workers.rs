@@ -127,8 +127,22 @@ enum WorkersCommand {
         follow: bool,
     },
     /// Another name for `messaging diff`
+    ///
+    /// Examples:
+    ///   messaging workers diff tests
+    ///   messaging workers diff tests --stat
+    ///
+    /// See also: messaging diff
+    #[command(verbatim_doc_comment)]
     Diff(DiffArgs),
     /// Another name for `messaging merge`
+    ///
+    /// Examples:
+    ///   messaging workers merge tests
+    ///   messaging workers merge tests --squash
+    ///
+    /// See also: messaging merge
+    #[command(verbatim_doc_comment)]
     Merge(MergeArgs),
     /// Remove the worktrees, branches and logs of workers that have ended
     ///

@@ -20,7 +20,6 @@ const PENDING_BYTES: usize = 65_536;
 /// [Cleans](clean) output that arrives in pieces. It holds back an unfinished line or private key,
 /// because half a credential would not be recognised.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct OutputCleaner {
     pending: Vec<u8>,
 }

@@ -87,7 +87,6 @@ impl fmt::Display for Rendezvous {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(try_from = "String", into = "String")]
-#[non_exhaustive]
 pub struct RelayRoute {
     /// The Ed25519 public key of the relay's endpoint.
     pub endpoint: [u8; 32],
@@ -169,7 +168,6 @@ convert_as_text!(Rendezvous, RelayRoute);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum RoutePath {
     /// Straight between the two computers.
     Direct,

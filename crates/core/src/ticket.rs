@@ -112,7 +112,6 @@ impl TextForm for TeamCard {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 #[cfg_attr(feature = "schema", schemars(transform = require_relay_or_route))]
-#[non_exhaustive]
 pub struct Pinned<T> {
     /// The other fields.
     #[serde(flatten)]

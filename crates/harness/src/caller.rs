@@ -21,7 +21,6 @@ use crate::table::opencode::SESSION_VARIABLE;
 
 /// Who runs a process.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum ProcessCallerKind {
     /// A person or their script: the process's ancestors are visible, and none is an agent.
     Person,

@@ -178,7 +178,6 @@ impl Harness {
 
 /// The facts about one harness.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct HarnessSpec {
     /// Its name on a command line, and its agents' client kind.
     pub name: &'static str,
@@ -211,7 +210,6 @@ pub struct HarnessSpec {
 
 /// How a harness runs hooks. Each flag marks a difference from the common case.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct HarnessHookSpec {
     /// The events that our hook handles.
     pub events: &'static [HookEventSpec],
@@ -376,7 +374,6 @@ fn ask_before_tool(question: &str) -> Value {
 
 /// An event that runs our hook.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct HookEventSpec {
     /// The harness's name for the event.
     pub name: &'static str,
@@ -414,7 +411,6 @@ impl HookEventSpec {
 
 /// The meaning of an event: the [`HookEventKind`](crate::input::HookEventKind) of the same name, without its details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 #[expect(missing_docs, reason = "each variant is documented at `Moment`")]
 pub enum HookEventTag {
     Start,
@@ -436,7 +432,6 @@ pub enum HookEventTag {
 
 /// How the waiter, the process that wakes an idle agent, is started, and how it starts a turn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum WakeMethod {
     /// A background hook writes the prompt on standard error, and exits with status 2.
     Rewake,

@@ -254,7 +254,6 @@ impl WorkerRequest {
 
 /// A worker that has been started.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StartedWorker {
     /// The daemon's record.
     #[serde(flatten)]

@@ -41,7 +41,6 @@ use warnings::CredentialReport;
 
 /// The outcome of a merge.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct MergeOutcome {
     /// The worker's branch.
     pub branch: String,

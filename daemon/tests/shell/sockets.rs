@@ -15,8 +15,8 @@ fn the_hello_is_the_first_line_on_both_sockets() {
         assert_eq!(
             client.hello,
             json!({"jsonrpc": "2.0", "method": "hello", "params": {
-                "daemon": "messagingd", "version": "0.1.0", "release": "0.2.0", "protocol": 1,
-                "pid": std::process::id(), "daemonVersion": env!("CARGO_PKG_VERSION"),
+                "daemon": "messagingd", "version": env!("CARGO_PKG_VERSION"), "protocol": 1,
+                "pid": std::process::id(),
             }})
         );
     }

@@ -6,7 +6,6 @@ use messaging_core::file;
 
 /// One key of `config.json`.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct SettingSpec {
     /// The key, as a dotted path.
     pub key: &'static str,
@@ -20,7 +19,6 @@ pub struct SettingSpec {
 
 /// The valid values of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum AllowedSettingValues {
     /// Written when the device joins. `messaging config set` refuses it.
     Membership,

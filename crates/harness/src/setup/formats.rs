@@ -17,7 +17,6 @@ use super::{generated, hidden_home, hooks, toml};
 
 /// The options of `messaging setup` that a harness's files can carry.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct SupportedSetupOptions {
     /// Whether a plugin provides both the tools and the hooks.
     pub is_all_plugin: bool,

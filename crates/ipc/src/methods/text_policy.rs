@@ -110,6 +110,7 @@ mod tests {
             Method::ApprovalAsk,
             Method::ContactRequestPreview,
             Method::FormConfirm,
+            Method::RequestAnswerPreview,
         ];
         if has_text && !exceptions.contains(&method) {
             assert_ne!(method.credential_scan(), CredentialScan::Skip, "{method} takes free text");

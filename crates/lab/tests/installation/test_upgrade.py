@@ -26,15 +26,10 @@ def find_mail(person, text):
     return [item["id"] for item in person.cli("inbox")["items"] if item["preview"] == text]
 
 
-def exchange_mail_tasks_and_chats(one, other):
+def exchange_mail_and_chats(one, other):
     for sender, receiver in ((one, other), (other, one)):
         sender.mail(f"{receiver.name}/cli", f"mail of {sender.name}")
         assert receiver.got(f"mail of {sender.name}")
-
-        task = sender.cli("task", "send", f"{receiver.name}/cli", "Count the rows.", "--wait=delivered")["taskId"]
-        assert task in [one["id"] for one in receiver.cli("task", "list", "--all")["tasks"]]
-        sender.cli("task", "cancel", task, "--yes")
-        assert until(lambda r=receiver, t=task: "canceled" in r.run("task", "show", t).stdout)
 
         sender.cli("dm", receiver.name, f"chat of {sender.name}")
         assert until(lambda s=sender, r=receiver: f"chat of {s.name}" in r.run("chat", s.name).stdout)
@@ -50,7 +45,7 @@ def test_an_agent_a_question_and_a_worker_go_on_through_an_upgrade(lab, kind, ol
     for person, other in ((alice, carol), (carol, alice)):
         assert until(lambda p=person, o=other: p.run("grant", "trust", o.name, "--for", "1d", "--yes").returncode == 0)
         person.cli("inbox")
-    exchange_mail_tasks_and_chats(alice, carol)
+    exchange_mail_and_chats(alice, carol)
 
     carol.cli("spawn", "--name", "w", "--", "sh", "-c", "until [ -e go ]; do sleep 0.1; done; echo survived")
     ask = [programs / "messaging", "ask", "alice/cli", "Which port?", "--timeout", "120"]
@@ -58,6 +53,11 @@ def test_an_agent_a_question_and_a_worker_go_on_through_an_upgrade(lab, kind, ol
     (question,) = until(lambda: find_mail(alice, "Which port?"))
     agent = kind(carol)
     idle(agent)
+    assert alice.knows("carol/mcp")
+    task = alice.cli("task", "send", "carol/mcp", "Count the rows.")["taskId"]
+    turn = agent.model.next()
+    finish(agent, turn, agent.use(turn, "task_update", taskId=task, state="completed", text="Twelve."))
+    assert "Twelve." in alice.run("task", "wait", task).stdout
     alice.mail("carol/mcp", "before-the-upgrade")
     turn = agent.model.next()
 

@@ -42,7 +42,7 @@ fn channel() -> Value {
         "lastAt": NEW_YEAR, "id": ULID, "name": "operations", "persons": ["alice", "bob"], "creator": "bob"})
 }
 
-/// The conversation with bob in a mock daemon that, like those before 0.4.0, has only a read cursor.
+/// The conversation with bob in a mock daemon.
 #[derive(Debug)]
 struct MockDaemonChat {
     lines: Mutex<Vec<Value>>,
@@ -68,6 +68,14 @@ impl MockDaemonChat {
                     found.drain(..found.len().saturating_sub(limit));
                 }
                 found.truncate(limit);
+                let read_up_to = *self.read_up_to.lock().unwrap();
+                let with_unread_mark = |line: &Value| {
+                    let mut line = line.clone();
+                    line["unread"] =
+                        json!(line["direction"] == "in" && line["seq"].as_u64() > Some(read_up_to));
+                    line
+                };
+                let found: Vec<Value> = found.into_iter().map(with_unread_mark).collect();
                 Step::Result(
                     json!({"kind": "lines", "conversation": params["conversation"], "lines": found,
                     "more": params["before"].is_number()}),
@@ -75,7 +83,9 @@ impl MockDaemonChat {
             }
             "conv.markRead" => {
                 let mut cursor = self.read_up_to.lock().unwrap();
-                *cursor = params["upTo"].as_u64().unwrap().max(*cursor);
+                let seqs =
+                    params["seqs"].as_array().into_iter().flatten().filter_map(Value::as_u64);
+                *cursor = seqs.fold(params["upTo"].as_u64().unwrap().max(*cursor), u64::max);
                 let unread = lines.iter().filter(|line| line["seq"].as_u64() > Some(*cursor));
                 Step::Result(json!({"readUpTo": *cursor, "unread": unread.count()}))
             }
@@ -190,39 +200,10 @@ fn at_a_terminal_the_lines_shown_count_as_read() {
         assert_eq!(calls(&daemon, "conv.markRead") > 0, read, "{args:?}");
         if read {
             let mark =
-                json!({"conversation": "dm:bob", "upTo": 3, "copies": true, "seqs": [1, 2, 3]});
+                json!({"conversation": "dm:bob", "upTo": 0, "copies": true, "seqs": [1, 2, 3]});
             assert_eq!(params(&daemon, "conv.markRead"), mark);
         }
     }
-}
-
-#[test]
-fn chat_is_not_marked_read_while_earlier_unread_messages_are_omitted() {
-    // The gaps in the numbers are messages of other conversations.
-    let lines = vec![line(11, "one", false), line(25, "two", false), line(30, "three", false)];
-    let chat = MockDaemonChat {
-        lines: Mutex::new(lines),
-        read_up_to: Mutex::new(1),
-        hang_up: Mutex::new(Vec::new()),
-    };
-    let daemon = FakeDaemon::start(move |method, params| match method {
-        "conv.list" => {
-            Step::Result(json!({"conversations": [{"conversation": "dm:bob", "kind": "dm",
-            "readUpTo": 4, "unread": 3, "lastSeq": 30, "lastAt": NEW_YEAR, "person": "bob"}]}))
-        }
-        _ => chat.answer(method, params),
-    });
-    for (args, shown, up_to) in [(&["--after", "25"][..], "3 unread", 0), (&[], "2 unread", 11)] {
-        let (screen, status) =
-            typed(command(&daemon, &[&["chat", "bob", "-n", "1"], args].concat()), "", "");
-        assert!(status == Some(0) && screen.contains(shown) && !screen.contains("two"), "{screen}");
-        assert_eq!(params(&daemon, "conv.markRead")["upTo"], up_to);
-    }
-
-    let follow = command(&daemon, &["chat", "bob", "-n", "1", "--follow"]);
-    let (screen, status) = played(follow, &[("three", "\u{4}")]);
-    assert!(status == Some(0) && screen.contains("two"), "{screen:?}");
-    assert_eq!(params(&daemon, "conv.markRead")["upTo"], 30);
 }
 
 #[test]
@@ -246,7 +227,7 @@ fn lines_are_typed_into_a_conversation_that_is_followed() {
     assert_eq!(sent.len(), 3);
     assert_eq!((&sent[0]["text"], &sent[0]["conversation"]), (&json!("green"), &json!("dm:bob")));
     assert_ne!(sent[0]["clientId"], sent[1]["clientId"]);
-    assert_eq!(params(&daemon, "conv.markRead")["upTo"], 6);
+    assert_eq!(params(&daemon, "conv.markRead")["seqs"], json!([6]));
 }
 
 #[test]

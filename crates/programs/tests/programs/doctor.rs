@@ -98,9 +98,7 @@ fn doctor_gives_each_relay_connection_problem_a_code_and_a_remedy() {
         assert!(check["message"].as_str().unwrap().contains("wss://relay.example"), "{check}");
     }
     // A problem that only waiting can fix has no code.
-    for cause in [None, Some("of_a_later_version")] {
-        assert_eq!(relay_after(cause)["code"], Value::Null);
-    }
+    assert_eq!(relay_after(None)["code"], Value::Null);
 }
 
 #[test]

@@ -12,7 +12,6 @@ use crate::store::{devices, logs, persons};
 
 /// A person who was not erased.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ListedPerson {
     /// Their id in the directory.
     pub person: HostedPerson,
@@ -28,7 +27,6 @@ pub struct ListedPerson {
 
 /// A current device.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct ListedDevice {
     /// Its id.
     pub device: MachineId,

@@ -237,7 +237,8 @@ mod tests {
         };
         assert_eq!(count(), [1, 1, 1, 0]);
 
-        store.write(|tx| tx.execute("DELETE FROM dir_terms WHERE term = 'muller'", ())).unwrap();
+        let unfold = "UPDATE dir_terms SET term = 'müller' WHERE term = 'muller'";
+        store.write(|tx| tx.execute(unfold, ())).unwrap();
         assert_eq!(count(), [1, 0, 0, 0], "as an older version stores it");
 
         store.write(|tx| record_activity(tx, &person("anna"), Ms(1))).unwrap();

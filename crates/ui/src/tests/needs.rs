@@ -23,6 +23,9 @@ fn everything() -> DeviceOverview {
     let mut unseen = overview.attention.questions[0].clone();
     unseen.id = id(33);
     unseen.to = of(json!("api"));
+    overview.attention.exchanges.push(of(json!({
+        "id": unseen.id, "direction": "in", "peer": unseen.from, "session": "api", "state": "not_woken", "preview": unseen.preview,
+    })));
     overview.attention.unseen.push(unseen);
     overview.attention.stuck.push(of(json!({"to": "bob", "count": 2, "since": NOW})));
 

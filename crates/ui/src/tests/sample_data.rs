@@ -93,6 +93,11 @@ pub(super) fn busy(command: &str) -> DeviceOverview {
         "id": id(32), "from": peer("alice", "docs"), "to": "cli", "kind": "message", "messageId": "m", "contextId": "c", "attachments": 0,
         "preview": "Should the notes mention refunds?", "stage": "delivered", "wake": false, "requireReply": false, "sentAt": 1, "at": 1, "exp": NOW,
     }))];
+    let question = json!({
+        "id": id(32), "direction": "in", "peer": peer("alice", "docs"), "session": "cli", "state": "with_person",
+        "preview": "Should the notes mention refunds?",
+    });
+    overview.attention.exchanges.insert(0, of(question));
     overview.attention.workers = vec![of(json!({
         "name": "labels", "parent": "cli", "depth": 1, "task": id(42), "scope": "tree", "title": "Label the address fields", "steerKey": "k",
         "state": "ended", "startedAt": 1, "cwd": "/home/alice/shop.messaging-worktrees/labels-4k2pd", "branch": "worker-labels-4k2pd",
@@ -199,7 +204,9 @@ pub(super) fn overview() -> DeviceOverview {
         alarms: Vec::new(),
         alerts: Vec::new(),
         approvals: Default::default(),
-        attention: of(json!({"activities": {
+        attention: of(json!({"exchanges": [{
+            "id": id(12), "taskId": id(12), "direction": "out", "peer": peer("alice", "docs"), "session": "cli", "state": "needs_input", "preview": "",
+        }], "activities": {
             "web": activity("working", 3, Some(("Bash", "npm test -- checkout"))),
             "tests": activity("working", 1, Some(("replace", "tests/checkout.spec.ts"))),
             "api": activity("idle", 12, None),

@@ -23,7 +23,6 @@ pub const OMITTED_FILES: &str = "The patch lacks the files that a filter such as
 /// The metadata of one artifact of an offer's result. On the requester's device it is untrusted.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct OfferArtifactMetadata {
     /// The harness's id of the conversation, if it can be continued.
     #[serde(skip_serializing_if = "Option::is_none")]

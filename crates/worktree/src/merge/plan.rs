@@ -36,7 +36,6 @@ pub struct MergeOptions {
 
 /// Why work was not merged. The text may quote the worker's files, so escape it for a terminal.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum MergeError {
     /// A conflict, an unfinished rebase or added markers. See [`Worktree::start_resolving`].
     #[error("{0}")]

@@ -95,7 +95,9 @@ fn collect_tables(root: &Path, path: &Path, lines: &mut Vec<String>) {
     }
 
     let name = path.strip_prefix(root).unwrap().to_str().unwrap().replace('\\', "/");
-    if !name.ends_with(".rs") || ["render/table.rs", "render/table/piped.rs"].contains(&&*name) {
+    if !name.ends_with(".rs")
+        || ["terminal/render/table.rs", "terminal/render/table/piped.rs"].contains(&&*name)
+    {
         return;
     }
 

@@ -260,12 +260,8 @@ fn forged_copies_are_marked_and_never_touch_an_original() {
     arrives(&mut engines, BOB, LAPTOP, None, line(1, "real"));
     engines.advance(10);
     forge_copy(&mut engines, DESK, 1, &json!({"read": true}));
-    forge_copy(
-        &mut engines,
-        DESK,
-        2,
-        &json!({"copiedFrom": {"label": "tablet"}, "direction": "out"}),
-    );
+    let source = json!({"device": engines.machine(BOB), "label": "tablet"});
+    forge_copy(&mut engines, DESK, 2, &json!({"copiedFrom": source, "direction": "out"}));
     forge_copy(&mut engines, DESK, 3, &json!({"person": "carol"}));
     forge_copy(&mut engines, DESK, 4, &json!({"conversation": "channel:ops", "channel": id(7)}));
     assert_eq!(shown(&mut engines, LAPTOP), ["real!", "forged<desk!"]);

@@ -1,4 +1,4 @@
-//! Post-quantum sealing in a key directory, beside honest, older and dishonest relays.
+//! Post-quantum sealing in a key directory, beside honest, classical and dishonest relays.
 //! Spec: §15.4
 
 use messaging_wire::ClientFrame;
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{ALICE, BOB, CONN, DaemonEngineFixture, THREE, last, write};
 
-const OLDER_RELAY: fn(&mut Value) = |frame| frame["xwing"] = Value::Null;
+const CLASSICAL_RELAY: fn(&mut Value) = |frame| _ = frame.as_object_mut().unwrap().remove("xwing");
 
 fn colleagues() -> DaemonEngineFixture {
     DaemonEngineFixture::of_directory(&THREE[..2])
@@ -108,7 +108,7 @@ fn older_relay_pauses_rotation_and_only_the_person_chooses_a_classical_key() {
     let mut engines = colleagues();
     assert_arrives(&mut engines, "before", true);
     engines.daemons[BOB].config.rotate_enc_days = Some(1);
-    set_relay(&mut engines, Some(OLDER_RELAY));
+    set_relay(&mut engines, Some(CLASSICAL_RELAY));
     engines.doze(2 * 86_400_000);
 
     assert_eq!(rotate(&mut engines, json!({})), Err("invalid_state".to_owned()));
@@ -129,7 +129,7 @@ fn older_relay_pauses_rotation_and_only_the_person_chooses_a_classical_key() {
 #[test]
 fn new_device_marks_nothing_at_an_older_relay() {
     let mut engines = DaemonEngineFixture::of_directory(&[]);
-    engines.directory.as_mut().unwrap().tamper = Some(OLDER_RELAY);
+    engines.directory.as_mut().unwrap().tamper = Some(CLASSICAL_RELAY);
     for (email, label) in &THREE[..2] {
         engines.join(email, label);
     }
@@ -178,7 +178,7 @@ fn grant_sync_waits_for_a_missing_companion() {
 #[test]
 fn queued_classical_mail_is_sealed_again_for_a_marked_statement() {
     let mut engines = colleagues();
-    set_relay(&mut engines, Some(OLDER_RELAY));
+    set_relay(&mut engines, Some(CLASSICAL_RELAY));
     rotate(&mut engines, json!({"allowClassical": true})).unwrap();
     set_relay(&mut engines, None);
     assert_arrives(&mut engines, "classical", false);

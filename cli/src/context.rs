@@ -192,17 +192,22 @@ impl CliContext {
         Ok(DaemonLink { context: self, client, in_directory: OnceCell::new(), events })
     }
 
+    /// Tries once to connect again during a wait. From now on, the command accepts a daemon of any version.
+    pub(crate) async fn reconnect(&self) -> Result<DaemonLink<'_>, CliError> {
+        self.has_lost_daemon.get_or_init(|| ());
+        self.connect().await
+    }
+
     /// Waits for the daemon to come back, and prints a note on the disconnect and the reconnect.
     ///
     /// Errors: as [`connect`](Self::connect), except that a missing daemon is retried.
     pub(crate) async fn connect_again(&self) -> Result<DaemonLink<'_>, CliError> {
-        self.has_lost_daemon.get_or_init(|| ());
         let mut has_printed_note = false;
         loop {
             // Sleep before the first attempt too: a stopping daemon still sends its hello, and then
             // refuses every call.
             tokio::time::sleep(AGAIN).await;
-            match self.connect().await {
+            match self.reconnect().await {
                 Err(fault) if fault.is_daemon_unavailable() => {}
                 Ok(link) => {
                     if has_printed_note {

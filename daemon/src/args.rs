@@ -43,6 +43,9 @@ pub(crate) struct DaemonProgramArgs {
     /// Delete the keychain items of this home and its archives, for `messaging uninstall --purge`
     #[arg(long, hide = true, conflicts_with_all = ["version", "repair", "keys_to_file", "keys_to_keychain"])]
     pub(crate) delete_keychain_items: bool,
+    /// Check that this program could start on the home, beside the running daemon, and print its version as JSON
+    #[arg(long, hide = true, conflicts_with_all = ["version", "repair", "keys_to_file", "keys_to_keychain", "delete_keychain_items"])]
+    pub(crate) check_start: bool,
     /// Exit with 0 after a failure that a restart cannot fix, because launchd restarts after every other status
     #[arg(long, conflicts_with_all = ["version", "repair"])]
     pub(crate) launchd: bool,

@@ -265,8 +265,8 @@ impl DaemonInstance {
         &self.log
     }
 
-    pub(crate) fn home(&self) -> &DaemonHome {
-        &self.owner.home
+    pub(crate) fn home(&self) -> &std::path::Path {
+        self.owner.home.root()
     }
 
     /// Serves until `stop` resolves or a client requests a stop, then releases the home.

@@ -73,14 +73,15 @@ pub(crate) fn open(
     Ok((IdentityStore { keychain: system_keychain(BRIEF), ..store }, identity))
 }
 
-/// Whether a daemon that started now could read the home's keys. It changes nothing.
-pub(crate) fn are_readable(home: &DaemonHome) -> bool {
-    match file::load(home) {
-        Ok(Some(IdentityFileContents::Pointer(pointer))) => {
-            read_pointed_keys(home, &system_keychain(BRIEF), *pointer).is_ok()
-        }
-        contents => contents.is_ok(),
+/// Checks that a daemon that started now could read the home's keys. It changes nothing.
+///
+/// Errors: the same as at startup.
+pub(crate) fn check_readable(home: &DaemonHome) -> Result<(), DaemonStartError> {
+    if let Some(IdentityFileContents::Pointer(pointer)) = file::load(home)? {
+        // The running daemon has corrected a pointer that named the wrong item.
+        read(&system_keychain(BRIEF), &pointer)?;
     }
+    Ok(())
 }
 
 /// Moves the keys of a stopped daemon to a keychain, or to the file for `None`. Returns a report without secrets.

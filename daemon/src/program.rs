@@ -18,7 +18,7 @@ use crate::args::DaemonProgramArgs;
 use crate::daemon::{DaemonInstance, DaemonStartOptions};
 use crate::environment::DaemonEnvironment;
 use crate::exit::{DaemonStartError, status};
-use crate::upgrade::{self, ProgramFile, ProgramVersion};
+use crate::upgrade::{self, PROTOCOL, ProgramFile, ProgramVersion};
 use crate::{keys, repair};
 
 /// Runs `messagingd` with a command line whose first word is the program's name.
@@ -41,8 +41,11 @@ pub fn run_as_program(words: Vec<OsString>) -> ExitCode {
     }
     access::set_private_umask();
     fatal::exit_on_panic(JsonLogger::stderr(LogSeverity::Error), FATAL_EVENT);
-    let result =
-        if args.repair || args.is_key_migration() { run_maintenance(&args) } else { start(&args) };
+    let result = if args.repair || args.check_start || args.is_key_migration() {
+        run_maintenance(&args)
+    } else {
+        start(&args)
+    };
     match result {
         Ok(()) => ExitCode::from(status::DONE),
         Err(error) => {
@@ -62,11 +65,13 @@ pub fn command() -> clap::Command {
     <DaemonProgramArgs as clap::CommandFactory>::command()
 }
 
-/// Repairs the store or moves the keys, and prints the result as JSON.
+/// Repairs the store, checks a start or moves the keys, and prints the result as JSON.
 fn run_maintenance(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
     let home = args.home()?;
     let report = if args.repair {
         repair::run(&home)?
+    } else if args.check_start {
+        upgrade::check_start(&home)?
     } else if args.delete_keychain_items {
         keys::delete_items(&home)?
     } else {
@@ -111,7 +116,7 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
         };
         daemon.log().install();
         fatal::exit_on_panic(daemon.log().clone(), FATAL_EVENT);
-        let home = daemon.home().clone();
+        let home = daemon.home().to_owned();
         let log = daemon.log().clone();
         let replaced = async {
             match program_file {
@@ -154,12 +159,7 @@ fn start(args: &DaemonProgramArgs) -> Result<(), DaemonStartError> {
 /// Returns the output of `--version`.
 fn version(as_json: bool) -> String {
     if as_json {
-        serde_json::json!(ProgramVersion {
-            version: release().to_owned(),
-            store_schema: LAYOUT.schema.into(),
-            protocol: PROTOCOL.to_owned()
-        })
-        .to_string()
+        serde_json::json!(ProgramVersion::of_this_build()).to_string()
     } else {
         format!("messagingd {} (store schema {}, protocol {PROTOCOL})", release(), LAYOUT.schema)
     }
@@ -168,7 +168,6 @@ fn version(as_json: bool) -> String {
 /// The open-file limit to request, which is the usual limit on Linux.
 const OPEN_FILES: u64 = 1_024;
 const FATAL_EVENT: &str = "daemon.fatal";
-const PROTOCOL: &str = "messaging/1";
 /// The number of runtime threads. Connection tasks do little, because the work is on the owner
 /// thread.
 const WORKERS: usize = 2;

@@ -19,16 +19,37 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 
+use crate::exit::DaemonStartError;
 use crate::home::DaemonHome;
-use crate::{keys, log};
+use crate::{config, keys, log};
 
 /// The output of `messagingd --version --json`.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ProgramVersion {
-    pub(crate) version: String,
-    pub(crate) store_schema: u64,
-    pub(crate) protocol: String,
+    version: String,
+    store_schema: u32,
+    protocol: String,
+}
+
+impl ProgramVersion {
+    pub(crate) fn of_this_build() -> Self {
+        Self {
+            version: release().to_owned(),
+            store_schema: LAYOUT.schema,
+            protocol: PROTOCOL.to_owned(),
+        }
+    }
+}
+
+/// Checks that this program can read a home's settings and keys, before the running daemon is stopped for it. Returns its version.
+///
+/// Errors: the same as at startup.
+pub(crate) fn check_start(home: &Path) -> Result<serde_json::Value, DaemonStartError> {
+    let home = DaemonHome::open(home)?;
+    config::load(&home)?;
+    keys::check_readable(&home)?;
+    Ok(serde_json::json!(ProgramVersion::of_this_build()))
 }
 
 /// The file that this daemon was started from.
@@ -53,17 +74,12 @@ impl ProgramFile {
         let is_link_to_it = |path: &PathBuf| {
             path.is_absolute() && files::real(path).is_ok_and(|target| target == real_path)
         };
-        let path =
-            std::env::args_os().next().map(PathBuf::from).filter(is_link_to_it).unwrap_or(own_file);
+        let path = program::executed_path().filter(is_link_to_it).unwrap_or(own_file);
         Some(Self { stamp: FileStamp::of(&path), path })
     }
 
     /// Waits until the file has another version that can take over this home, and returns its path.
-    pub(crate) async fn wait_for_successor(
-        mut self,
-        home: DaemonHome,
-        logger: JsonLogger,
-    ) -> PathBuf {
+    pub(crate) async fn wait_for_successor(mut self, home: PathBuf, logger: JsonLogger) -> PathBuf {
         loop {
             sleep(POLL).await;
             let stamp = FileStamp::of(&self.path);
@@ -71,15 +87,14 @@ impl ProgramFile {
                 continue;
             }
             // A file that is still being written cannot start, and is tried again.
-            let Ok(child) = version_command(&self.path).spawn() else { continue };
+            let Ok(child) = check_command(&self.path, &home).spawn() else { continue };
             // Each file is checked once, because a locked keyring shows a dialog.
             self.stamp = stamp;
 
             let outcome = match read_version(child).await {
-                None => "no_version",
+                None => "cannot_start",
                 Some(found) if found.version == release() => "same_version",
-                Some(found) if found.store_schema < u64::from(LAYOUT.schema) => "older_schema",
-                Some(_) if !are_keys_readable(home.clone()).await => "keys_unreadable",
+                Some(found) if found.store_schema < LAYOUT.schema => "older_schema",
                 Some(_) => RESTARTING,
             };
             log::write(&logger, &LogEvent::ProgramReplaced { outcome });
@@ -98,9 +113,13 @@ impl FileStamp {
     }
 }
 
-fn version_command(path: &Path) -> Command {
+fn check_command(path: &Path, home: &Path) -> Command {
     let mut command = Command::from(program::named(path, "messagingd"));
-    command.args(["--version", "--json"]).env_remove(exit_with_parent::VARIABLE).kill_on_drop(true);
+    command
+        .args(["--check-start", "--home"])
+        .arg(home)
+        .env_remove(exit_with_parent::VARIABLE)
+        .kill_on_drop(true);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     command
 }
@@ -108,10 +127,6 @@ fn version_command(path: &Path) -> Command {
 async fn read_version(child: tokio::process::Child) -> Option<ProgramVersion> {
     let output = timeout(VERSION_TIMEOUT, child.wait_with_output()).await.ok()?.ok()?;
     serde_json::from_slice(&output.stdout).ok()
-}
-
-async fn are_keys_readable(home: DaemonHome) -> bool {
-    tokio::task::spawn_blocking(move || keys::are_readable(&home)).await.unwrap_or(false)
 }
 
 /// Replaces this process by the program at `path`, with the same arguments. Returns only if that fails.
@@ -123,6 +138,7 @@ pub(crate) fn restart_into(path: &Path) -> std::io::Error {
 
 /// How often the file is looked at. Until the daemon has restarted, the new version's hooks deliver nothing.
 const POLL: Duration = Duration::from_secs(2);
-/// How long the new program may take to print its version.
+/// How long the new program may take for its check.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const PROTOCOL: &str = "messaging/1";
 const RESTARTING: &str = "restarting";

@@ -5,6 +5,7 @@ use messaging_actions::feed::OverviewFeed;
 use messaging_actions::watch::{OverviewChange, OverviewWatcher};
 use messaging_runtime::clock::wall;
 
+use crate::computer::control;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::terminal::render::{CliOutput, LocalTimeFormatter, timestamp};
@@ -25,6 +26,7 @@ pub(crate) struct WatchArgs {}
 
 impl WatchArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        control::restart_if_older(context).await?;
         let mut feed = OverviewFeed::new(context.home()?, context.socket_location()?);
         let mut watcher = OverviewWatcher::default();
         let time_formatter = LocalTimeFormatter::local();

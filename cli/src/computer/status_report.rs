@@ -508,7 +508,7 @@ impl StatusCommandData {
         .to_owned();
         if self.hosts_route {
             text += ", on this computer";
-        } else if let Some(path) = self.status.route_path.as_ref().and_then(reach::describe_path) {
+        } else if let Some(path) = self.status.route_path.as_ref().map(reach::describe_path) {
             text += &format!(", {path}");
         } else if let Some(route) = &self.status.relay_route {
             text += &format!(", with {}", reach::server_name(&route.rendezvous));

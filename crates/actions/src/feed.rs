@@ -26,6 +26,8 @@ pub struct OverviewFeed {
     local: LocalOverviewSource,
     place: Place,
     link: Option<(Client, Events)>,
+    /// Whether it has been connected. It then goes on with whichever version comes back after an upgrade.
+    has_connected: bool,
     names: DisplayNames,
     /// Whether the last overview is out of date.
     is_stale: bool,
@@ -39,6 +41,7 @@ impl OverviewFeed {
             local: LocalOverviewSource::new(home),
             place,
             link: None,
+            has_connected: false,
             names: DisplayNames::default(),
             is_stale: true,
             not_before: Instant::now(),
@@ -93,7 +96,12 @@ impl OverviewFeed {
     /// Like [`client_and_names`](Self::client_and_names), but connects first if necessary.
     async fn connect(&mut self) -> Result<(&Client, &mut DisplayNames), ClientError> {
         if self.link.is_none() {
-            self.link = Some(Client::connect(&self.place, Socket::Admin).await?);
+            self.link = Some(if self.has_connected {
+                Client::connect_to_any_version(&self.place, Socket::Admin).await?
+            } else {
+                Client::connect(&self.place, Socket::Admin).await?
+            });
+            self.has_connected = true;
             self.names = DisplayNames::default();
         }
         self.client_and_names()

@@ -78,6 +78,12 @@ impl Blocking {
         Ok(connection)
     }
 
+    /// Returns the daemon's hello.
+    #[must_use]
+    pub const fn hello(&self) -> &Hello {
+        &self.hello
+    }
+
     /// Moves the deadline of further calls.
     pub const fn set_deadline(&mut self, until: Instant) {
         self.until = until;

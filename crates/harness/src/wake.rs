@@ -285,7 +285,11 @@ fn has_parent() -> bool {
 
 /// Ends a session file's waiter. `waking` means that the waiter will start a turn.
 pub(crate) fn stop_waiter(place: &Place, session_file: &LoadedSessionFile, waking: bool) {
-    let daemon = Blocking::connect(place, Socket::Agent, Instant::now() + Duration::from_secs(1));
+    let daemon = Blocking::connect_to_any_version(
+        place,
+        Socket::Agent,
+        Instant::now() + Duration::from_secs(1),
+    );
     // Ignore errors: if the daemon does not answer, no waiter is waiting on it.
     let _ = daemon.and_then(|mut daemon| {
         daemon.call::<NewsDismiss>(&Dismiss { key: session_file.record.key.clone(), waking })

@@ -59,6 +59,16 @@ pub fn stable_path(path: Option<&OsStr>, name: &str) -> std::io::Result<PathBuf>
     Ok(candidates.find(is_link).unwrap_or(current_exe))
 }
 
+/// Returns the path by which this process was started, which may be a link.
+#[must_use]
+pub fn executed_path() -> Option<PathBuf> {
+    // systemd starts the daemon under another name, so there the first argument is no path.
+    #[cfg(target_os = "linux")]
+    return rustix::param::linux_execfn().to_str().ok().map(PathBuf::from);
+    #[cfg(not(target_os = "linux"))]
+    std::env::args_os().next().map(PathBuf::from)
+}
+
 /// Returns the file name of a native program: `name`, with `.exe` on Windows.
 #[must_use]
 pub fn file_name(name: &str) -> String {

@@ -93,12 +93,15 @@ pub(super) async fn start_if_stopped(
     }
 }
 
-/// Whether the home's daemon answers.
+/// Whether a daemon of any version answers in the home.
 ///
-/// Errors: as [`start`], if that function would refuse to start or use this home's daemon.
+/// Errors: the daemon is not this user's to start, or its socket cannot be used.
 pub(crate) async fn is_running(context: &CliContext) -> Result<bool, CliError> {
-    Box::pin(super::restart_if_older(context)).await?;
-    Ok(running_pid(&own_socket_location(context)?).await?.is_some())
+    match hello(&own_socket_location(context)?, Socket::Admin).await {
+        Ok(_) => Ok(true),
+        Err(ClientError::Unavailable(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Returns the socket location for a daemon that this user starts.
@@ -133,7 +136,14 @@ pub(crate) async fn run_offline_maintenance(
             .with_remedy("run `messaging daemon stop` first."));
         }
     }
-    let mut command = daemon_command(&home)?;
+    run_daemon_program(&home, flags).await
+}
+
+/// Runs this executable as `messagingd` with `flags` that make it exit. Returns its output.
+///
+/// Errors: any error that `messagingd` reports.
+pub(super) async fn run_daemon_program(home: &Path, flags: &[String]) -> Result<Vec<u8>, CliError> {
+    let mut command = daemon_command(home)?;
     command.args(flags).stdout(Stdio::piped());
     let mut child = spawn_command(command)?;
     let mut output_bytes = Vec::new();
@@ -185,7 +195,7 @@ fn daemon_command(home: &Path) -> Result<std::process::Command, CliError> {
 }
 
 /// Returns the pid of the running daemon, if any. Fails if it is another version.
-pub(super) async fn running_pid(place: &Place) -> Result<Option<u32>, CliError> {
+async fn running_pid(place: &Place) -> Result<Option<u32>, CliError> {
     match hello(place, Socket::Admin).await {
         Ok(hello) => {
             let hello = hello.admit().map_err(ClientError::Mismatch)?;

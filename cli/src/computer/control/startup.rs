@@ -5,7 +5,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use messaging_actions::shares_file::SharesFile;
-use messaging_client::Place;
 use messaging_web::WebSettings;
 
 use crate::agents::offers::offer_names;
@@ -32,7 +31,7 @@ pub(crate) struct DaemonStartupPlan {
 impl DaemonStartupPlan {
     /// Inspects the daemon and its service, and plans the step.
     ///
-    /// Errors: if a supervising host runs the daemon, or the daemon's version is incompatible.
+    /// Errors: if a supervising host runs the daemon.
     pub(crate) async fn plan(context: &CliContext, wants_service: bool) -> Result<Self, CliError> {
         let is_running = control::is_running(context).await?;
         let service_lookup = DaemonUserService::of(context, None)
@@ -101,7 +100,7 @@ impl DaemonStartupPlan {
             && let Ok(service) = &self.service
         {
             match service.start() {
-                Ok(()) => wait_for_daemon(&context.socket_location()?).await?,
+                Ok(()) => wait_for_daemon(context).await?,
                 Err(cause) => context.print_note(&format!(
                     "Warning: the daemon starts outside its service this time, because {cause}"
                 )),
@@ -118,7 +117,7 @@ impl DaemonStartupPlan {
     pub(crate) async fn start_as_at_login(&self, context: &CliContext) -> Result<(), CliError> {
         let Ok(service) = &self.service else { return self.start(context).await };
         if service.start().is_ok() {
-            wait_for_daemon(&context.socket_location()?).await?;
+            wait_for_daemon(context).await?;
         }
         if control::is_running(context).await? {
             return Ok(());
@@ -160,9 +159,9 @@ impl DaemonStartupPlan {
 }
 
 /// Waits a few seconds at most for the service to start the daemon.
-pub(super) async fn wait_for_daemon(place: &Place) -> Result<(), CliError> {
+pub(super) async fn wait_for_daemon(context: &CliContext) -> Result<(), CliError> {
     for _ in 0..MAX_SERVICE_POLLS {
-        if control::start::running_pid(place).await?.is_some() {
+        if control::is_running(context).await? {
             break;
         }
         tokio::time::sleep(POLL_INTERVAL).await;

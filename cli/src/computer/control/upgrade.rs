@@ -9,33 +9,35 @@ use messaging_core::peer_text::one_line;
 use messaging_ipc::hello::release;
 
 use super::service::DaemonUserService;
-use super::start::{own_socket_location, start_if_stopped};
+use super::start::{own_socket_location, run_daemon_program, start_if_stopped};
 use super::startup::{START_TIMEOUT, wait_for_daemon};
-use crate::computer::config_file::check::check_file;
 use crate::context::CliContext;
 use crate::error::CliError;
 
 /// Restarts the daemon if it is older than this program, through its service if it has one.
 ///
-/// A newer daemon is left alone, or two installations would replace each other's. So is any daemon for an agent's
-/// command, and one that a supervising host runs.
+/// Two installations must not replace each other's daemon, so a newer one is left alone, and so is one whose service
+/// starts another program. An agent's command restarts nothing, and a supervising host's daemon is never restarted.
+///
+/// Errors: this program could not start on the home, in which case the daemon keeps running.
 pub(crate) async fn restart_if_older(context: &CliContext) -> Result<(), CliError> {
     let Ok(place) = own_socket_location(context) else { return Ok(()) };
     let Ok(daemon) = hello(&place, Socket::Admin).await else { return Ok(()) };
     if !daemon.is_older() || daemon.deployment.is_some() || context.caller().is_agent() {
         return Ok(());
     }
-    // With invalid settings, the daemon would not start again.
-    check_file(&context.home()?.join("config.json"))?;
+    let installed_service = DaemonUserService::of(context, None)
+        .ok()
+        .and_then(|service| Some((service.read_installed_file().ok()??, service)));
+    if installed_service.as_ref().is_some_and(|(text, service)| !service.starts_this_program(text))
+    {
+        return Ok(());
+    }
+    run_daemon_program(&context.home()?, &["--check-start".to_owned()]).await?;
 
     super::stop(context).await?;
-    if let Ok(service) = DaemonUserService::of(context, None)
-        && service
-            .read_installed_file()
-            .is_ok_and(|file| file.is_some_and(|text| service.starts_this_program(&text)))
-        && service.start().is_ok()
-    {
-        wait_for_daemon(&place).await?;
+    if installed_service.is_some_and(|(_, service)| service.start().is_ok()) {
+        wait_for_daemon(context).await?;
     }
     // If the service failed to start the daemon, this direct start fails too and reports why.
     context.with_progress("starting the daemon", start_if_stopped(context, START_TIMEOUT)).await?;

@@ -191,7 +191,7 @@ impl ChatFollower {
                     Err(ChatFollowEnd::Interrupted)
                 }
                 (ChatFollowInput::Keys(KeyboardInput::End), _) => Err(ChatFollowEnd::Done),
-                (ChatFollowInput::Look, _) => match context.connect().await {
+                (ChatFollowInput::Look, _) => match context.reconnect().await {
                     Ok(found) => match self.resubscribe(&found, stage).await {
                         Ok(()) => {
                             stage.print_connection_change(context, true)?;

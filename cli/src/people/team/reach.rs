@@ -63,11 +63,10 @@ pub(crate) fn note_route(context: &CliContext, route: Option<&RelayRoute>) {
 }
 
 /// Returns `direct` or `through HOST`.
-pub(crate) fn describe_path(path: &RoutePath) -> Option<String> {
+pub(crate) fn describe_path(path: &RoutePath) -> String {
     match path {
-        RoutePath::Direct => Some("direct".to_owned()),
-        RoutePath::Through { server } => Some(format!("through {}", safe_line(server))),
-        _ => None,
+        RoutePath::Direct => "direct".to_owned(),
+        RoutePath::Through { server } => format!("through {}", safe_line(server)),
     }
 }
 

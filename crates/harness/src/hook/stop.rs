@@ -298,7 +298,7 @@ impl HookHandler<'_> {
     ) {
         let mut session = None;
         while self.wait_for_worker_news(&mut session, session_file, wait) {
-            let daemon = super::connect(self.place, Instant::now() + CALLS);
+            let daemon = super::reconnect(self.place, Instant::now() + CALLS);
             match self.update_turn_and_show_news(daemon, session_file, wait, print, rng) {
                 Some(HookNextStep::Done | HookNextStep::Wakes) => return,
                 None if wait.time_left().is_zero() => return,

@@ -8,6 +8,7 @@ use messaging_client::{ClientError, Socket};
 use messaging_core::json::utf16_cut;
 use messaging_core::random::Random;
 use messaging_ipc::call::{NewsSettle, SessionTurn, SessionUpdate};
+use messaging_ipc::hello::Mismatch;
 use messaging_ipc::methods::news::SettleNews;
 use messaging_ipc::methods::peek::{PostTurn, TURN_UNITS};
 use messaging_ipc::methods::session::Update;
@@ -238,10 +239,15 @@ impl HookHandler<'_> {
         let _ = session.daemon.call::<SessionTurn>(&PostTurn { key: session.key(), role, text });
     }
 
-    /// Returns the notice that the daemon is not running. It is shown only once, when a new
+    /// Returns the notice that the daemon is not running, or is another version. It is shown only once, when a new
     /// conversation starts.
     fn daemon_down_notice(&self, error: &ClientError, until: Instant) -> Option<&'static str> {
         let is_fresh_start = self.event.kind == HookEventKind::Start { afresh: true };
+        if is_fresh_start && matches!(error, ClientError::Mismatch(Mismatch::Release { .. })) {
+            return Some(
+                "Messaging's daemon is another version, so nobody can reach you. Ask your person to run `messaging status`.",
+            );
+        }
         let is_down = matches!(error, ClientError::Unavailable(_)) && Instant::now() < until;
         // Stay silent if no daemon ever ran in this home, because the person does not use
         // messaging.

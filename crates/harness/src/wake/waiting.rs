@@ -101,6 +101,10 @@ fn call_daemon(
     session_file: &LoadedSessionFile,
 ) -> Result<Waited, ClientError> {
     let mut daemon = Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + CALL)?;
+    if daemon.hello().is_older() {
+        // Until it restarts, this version's hooks could show a woken agent nothing.
+        return Ok(Waited::Gone);
+    }
     // The daemon was down when the conversation was cleared.
     if read_unlocked(&session_file.shown).was_cleared
         && direct::report_cleared(&mut daemon, session_file)

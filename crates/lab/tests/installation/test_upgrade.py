@@ -98,3 +98,25 @@ def test_an_idle_agent_is_woken_after_an_upgrade(lab, kind):
     turn = agent.model.next()
     assert times(turn, "after-the-upgrade") == 1
     finish(agent, turn)
+
+
+def test_a_daemon_follows_its_link_only_to_a_program_that_can_start(lab):
+    """Starts it as systemd does after Homebrew or Nix, with a link to a folder for each version."""
+    for version in (CURRENT, LATER):
+        install_version(lab.dir / version, version)
+    link, settings = lab.dir / "messaging", lab.bob.home / ".messaging/config.json"
+    link.symlink_to(lab.dir / CURRENT / "messaging")
+    lab.bob.cli("daemon", "stop", "--yes")
+    daemon = subprocess.Popen(["messagingd"], executable=link, env=lab.bob.env)
+    assert until(lambda: daemons_version(lab.bob) == CURRENT)
+
+    valid_settings = settings.read_text()
+    settings.write_text("{")
+    link.unlink()
+    link.symlink_to(lab.dir / LATER / "messaging")
+    assert until(lambda: "cannot_start" in (lab.bob.home / ".messaging/logs/messagingd.log").read_text())
+    assert daemons_version(lab.bob) == CURRENT
+
+    settings.write_text(valid_settings)
+    install_version(lab.dir / LATER, LATER)
+    assert until(lambda: daemons_version(lab.bob) == LATER) and daemon.poll() is None

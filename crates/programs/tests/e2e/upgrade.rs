@@ -51,6 +51,17 @@ fn persons_first_command_restarts_an_older_daemon_and_loses_no_mail() {
 }
 
 #[test]
+fn older_daemon_keeps_running_if_this_version_could_not_start() {
+    let (_fixture, mut alice) = E2eFixture::alice_alone();
+    pretend(&mut alice, OLD);
+    std::fs::write(alice.home().join("config.json"), r#"{"log": {"level": "loud"}}"#).unwrap();
+
+    let ran = alice.run(&["inbox"]);
+    assert!(ran.status != 0 && ran.stderr.contains("log.level"), "{ran:?}");
+    assert_eq!(alice.call("daemon.status", json!({}))["version"], OLD);
+}
+
+#[test]
 fn a_worker_of_one_version_is_stopped_by_and_reports_to_the_next() {
     let (_fixture, mut alice) = E2eFixture::alice_alone();
     alice.ok(&["spawn", "--name", "w", "--", "tail", "-f", "/dev/null"]);

@@ -21,8 +21,21 @@ pub(crate) enum FileEncoding {
 
 pub(crate) fn decode(bytes: &[u8]) -> (Cow<'_, str>, FileEncoding) {
     let (text, error) = input::lossy_text(bytes);
-    if text.bytes().take(SAMPLE_BYTES).any(|byte| byte == 0) {
+    // Damaged UTF-16 may end in appended UTF-8, whose secrets no redaction would recognise.
+    let sample = if error.is_some() { bytes } else { text.as_bytes() };
+    if sample.iter().take(SAMPLE_BYTES).any(|byte| *byte == 0) {
         return ("".into(), FileEncoding::Binary);
     }
     (text, if error.is_some() { FileEncoding::Unknown } else { FileEncoding::Unicode })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn utf16_with_appended_bytes_is_not_served() {
+        assert_eq!(decode(b"\xff\xfea\0\n\0"), ("a\n".into(), FileEncoding::Unicode));
+        assert_eq!(decode(b"\xff\xfea\0\n\0TOKEN=secret\n"), ("".into(), FileEncoding::Binary));
+    }
 }

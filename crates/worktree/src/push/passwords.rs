@@ -68,9 +68,20 @@ pub(crate) fn is_settings_file(path: &str) -> bool {
         || endings.any(|ending| FORMATS.split(' ').any(|format| format == ending))
 }
 
+/// Decodes a file for a search. The end of a file in UTF-16 is also read as UTF-8, because a shell may have appended it.
+pub(super) fn searchable_text(bytes: &[u8]) -> String {
+    let (text, _) = input::lossy_text(bytes);
+    match bytes.iter().rposition(|byte| *byte == 0) {
+        Some(last_nul) if input::has_byte_order_mark(bytes) => {
+            format!("{text}\n{}", String::from_utf8_lossy(&bytes[last_nul + 1..]))
+        }
+        _ => text.into_owned(),
+    }
+}
+
 /// Returns the passwords of a file, each as it is written and without its escapes.
 pub(crate) fn read(path: &str, bytes: &[u8]) -> BTreeSet<String> {
-    let (text, _) = input::lossy_text(bytes);
+    let text = searchable_text(bytes);
     // A later piece of a large file in UTF-16 has no byte-order mark.
     let text = text.replace('\r', "\n").replace('\0', "");
     let mut values = Vec::new();
@@ -256,9 +267,10 @@ mod tests {
         (".pgpass", "db:5432:*:shop:§\n"),
     ];
 
-    fn saved_forms(text: &str) -> [Vec<u8>; 5] {
+    fn saved_forms(text: &str) -> [Vec<u8>; 6] {
         let marked = format!("\u{feff}{text}");
         [
+            [b"\xff\xfe#\0\n\0", text.as_bytes()].concat(),
             text.into(),
             text.replace('\n', "\r\n").into(),
             text.replace('\n', "\r").into(),

@@ -3,8 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use messaging_core::input;
-
 use crate::merge::added_lines;
 use crate::push::private_lines::significant_lines;
 
@@ -118,7 +116,7 @@ impl PrivateSettings {
     pub(crate) fn read(path: &str, text: &[u8]) -> Self {
         let mut settings = Self::default();
         if is_env_file(path) {
-            let (text, _) = input::lossy_text(text);
+            let text = super::passwords::searchable_text(text);
             for line in significant_lines(text.split(['\n', '\r']).map(str::as_bytes)) {
                 settings.add_env_line(&line);
             }

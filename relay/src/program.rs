@@ -76,7 +76,7 @@ async fn run(config: RelayServerConfig, log: JsonLogger) -> ExitCode {
         }
     }
     if let Some((certificate, hangup)) = relay.certificate.clone().zip(hangup) {
-        tokio::spawn(certificate.reload_on_signal(hangup, log.clone()));
+        tokio::spawn(certificate.keep_current(hangup, log.clone()));
     }
     match relay.serve(stop.requested()).await {
         Ok(()) => ExitCode::SUCCESS,

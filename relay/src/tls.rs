@@ -7,7 +7,8 @@ mod self_signed;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::time::{Duration, SystemTime};
 
 use messaging_runtime::log::{JsonLogger, LogSeverity};
 use messaging_runtime::stop::HangupSignal;
@@ -47,6 +48,11 @@ impl TlsFiles {
         Ok(Arc::new(config))
     }
 
+    /// Returns when each file last changed. It follows links, which is how certbot and Kubernetes replace a file.
+    fn modification_times(&self) -> [Option<SystemTime>; 2] {
+        [&self.cert, &self.key].map(|path| path.metadata().and_then(|file| file.modified()).ok())
+    }
+
     /// Returns the file that caused an error.
     pub(crate) fn failing_file(&self, error: TlsError) -> &Path {
         if error.is_about_key() { &self.key } else { &self.cert }
@@ -68,29 +74,35 @@ impl TlsFiles {
 pub(crate) struct ReloadableCertificate {
     files: TlsFiles,
     config: RwLock<Arc<ServerConfig>>,
+    /// The files' modification times at the last attempt to load them.
+    read_versions: Mutex<[Option<SystemTime>; 2]>,
 }
 
 impl ReloadableCertificate {
     pub(crate) fn load(files: &TlsFiles) -> Result<Self, TlsError> {
-        Ok(Self { config: RwLock::new(files.load()?), files: files.clone() })
+        let read_versions = Mutex::new(files.modification_times());
+        Ok(Self { config: RwLock::new(files.load()?), files: files.clone(), read_versions })
     }
 
-    /// Reloads the files at every signal. Open connections are not affected.
-    pub(crate) async fn reload_on_signal(
-        self: Arc<Self>,
-        mut signal: HangupSignal,
-        log: JsonLogger,
-    ) {
+    /// Reloads the files at every signal, and soon after they change. Open connections are not affected.
+    pub(crate) async fn keep_current(self: Arc<Self>, mut signal: HangupSignal, log: JsonLogger) {
         loop {
-            signal.next().await;
+            let is_requested = tokio::time::timeout(CHECK_INTERVAL, signal.next()).await.is_ok();
             let certificate = Arc::clone(&self);
             let log = log.clone();
-            let _ = tokio::task::spawn_blocking(move || certificate.reload(&log)).await;
+            let _ =
+                tokio::task::spawn_blocking(move || certificate.reload(&log, is_requested)).await;
         }
     }
 
-    /// Keeps the old certificate when the new files cannot be used.
-    fn reload(&self, log: &JsonLogger) {
+    /// Loads the files if they have changed, or if that is requested. Keeps the old certificate when they cannot be used.
+    fn reload(&self, log: &JsonLogger, is_requested: bool) {
+        let versions = self.files.modification_times();
+        let mut read_versions = self.read_versions.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(&mut *read_versions, versions) == versions && !is_requested {
+            return;
+        }
+
         match self.files.load() {
             Ok(config) => {
                 *self.config.write().unwrap_or_else(PoisonError::into_inner) = config;
@@ -113,4 +125,43 @@ pub(crate) async fn is_handshake(stream: &TcpStream) -> io::Result<bool> {
     let mut first_byte = [0];
     stream.peek(&mut first_byte).await?;
     Ok(first_byte == [HANDSHAKE_RECORD])
+}
+
+/// How often the files are checked for a renewal.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn renewed_certificate_is_used_without_a_signal_and_a_broken_one_is_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let files = TlsFiles::default_for_db(&folder.path().join("relay.db"));
+        let write = |contents: &str, path: &Path, seconds| {
+            std::fs::write(path, contents).unwrap();
+            let file = std::fs::File::options().write(true).open(path).unwrap();
+            file.set_modified(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)).unwrap();
+        };
+        let renew = |seconds| {
+            let issued = rcgen::generate_simple_self_signed(["relay.example".to_owned()]).unwrap();
+            write(&issued.cert.pem(), &files.cert, seconds);
+            write(&issued.signing_key.serialize_pem(), &files.key, seconds);
+        };
+        renew(1);
+        let certificate = ReloadableCertificate::load(&files).unwrap();
+        let log = JsonLogger::stderr(LogSeverity::Error);
+        let is_replaced_at_next_check = || {
+            let before = Arc::clone(&certificate.config.read().unwrap());
+            certificate.reload(&log, false);
+            !Arc::ptr_eq(&before, &certificate.config.read().unwrap())
+        };
+
+        assert!(!is_replaced_at_next_check());
+        write("half written", &files.cert, 2);
+        assert!(!is_replaced_at_next_check());
+        renew(3);
+        assert!(is_replaced_at_next_check());
+        assert!(!is_replaced_at_next_check());
+    }
 }

@@ -64,7 +64,10 @@ pub(crate) fn list(
             || engine.realm.device(&exchange.peer.device).is_some()
     });
 
-    exchanges.sort_by_key(|exchange| exchange.next_step().is_none());
+    // Everybody's first exchanges come before anybody's later ones, so that one person cannot push the others out of the list.
+    let mut is_among_first = within_limit(HELD_PER_SENDER);
+    exchanges
+        .sort_by_cached_key(|exchange| (exchange.next_step().is_none(), !is_among_first(exchange)));
     exchanges.truncate(LISTED);
     for exchange in &mut exchanges {
         if exchange.task_id.is_none() && !engine.rules(cx).is_own(&exchange.peer.person) {
@@ -105,14 +108,13 @@ pub(crate) fn awaiting_approval(
     Ok(exchanges)
 }
 
-/// Returns a filter that passes at most [`HELD_PER_SENDER`] exchanges for each person and state, so that one person
-/// cannot push everybody else out of the list.
-fn within_limit() -> impl FnMut(&OpenExchange) -> bool {
+/// Returns a filter that passes at most `limit` exchanges for each person and state.
+fn within_limit(limit: usize) -> impl FnMut(&OpenExchange) -> bool {
     let mut counts = BTreeMap::new();
     move |exchange| {
         let count = counts.entry((exchange.peer.person.clone(), exchange.state)).or_insert(0);
         *count += 1;
-        *count <= HELD_PER_SENDER
+        *count <= limit
     }
 }
 

@@ -93,6 +93,16 @@ pub(crate) fn erase_sent_text(
     cx: &mut TurnContext<'_, '_>,
     mail: &SentRow,
 ) -> Result<(), StoreError> {
+    stop_sending(engine, cx, mail)?;
+    erasure::erase_sent_text(cx.tx, &mail.id)
+}
+
+/// Removes everything from which mail or its files could be sent again, and updates the views. The sender's copy stays.
+pub(crate) fn stop_sending(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mail: &SentRow,
+) -> Result<(), StoreError> {
     outbox::withdraw(&mut engine.outbox, cx, &mail.id)?;
     // Later mail may have waited behind it.
     engine.outbox.on_row_added();
@@ -106,5 +116,5 @@ pub(crate) fn erase_sent_text(
     }
 
     engine.store_health.has_erased = true;
-    erasure::erase_sent_text(cx.tx, &mail.id)
+    erasure::erase_pending_send(cx.tx, &mail.id)
 }

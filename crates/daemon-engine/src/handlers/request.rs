@@ -221,7 +221,7 @@ pub(super) fn answer_preview(
 ) -> HandlerResult<AnswerPreview> {
     if params.act || params.redacted || params.text.is_some() {
         let message = "an answer with `act`, `redacted` or `text` has no preview";
-        return Err(Refusal::new(Code::InvalidRequest, message).into());
+        return Err(CallError::refused(Code::InvalidRequest, message));
     }
     if let Some(held) = held_sends::get(cx.tx, &params.id)? {
         return super::held::preview(engine, held, params.answer).map(HandlerResponse::Now);

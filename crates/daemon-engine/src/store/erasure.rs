@@ -76,6 +76,17 @@ pub(crate) fn erase_sent_text(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), Sto
         &[
             "DELETE FROM sent_text_found WHERE rowid = (SELECT rowid FROM sent_text WHERE id = ?1)",
             "DELETE FROM sent_text WHERE id = ?1",
+        ],
+    )?;
+    erase_pending_send(tx, id)
+}
+
+/// Removes the copies of mail that wait to be sent, or to be sent again.
+pub(crate) fn erase_pending_send(tx: &mut StoreTx<'_>, id: &Ulid) -> Result<(), StoreError> {
+    erase(
+        tx,
+        id,
+        &[
             "DELETE FROM renewals WHERE id = ?1",
             "DELETE FROM judging WHERE id = ?1",
             "DELETE FROM held WHERE id = ?1",

@@ -57,6 +57,21 @@ fn holders(fixture: &DaemonEngineFixture, at: usize, text: &str) -> [i64; 2] {
 }
 
 #[test]
+fn every_open_question_is_listed_on_both_sides_and_can_be_answered() {
+    let (mut fixture, [alice, _, carol]) = team();
+    let ids: Vec<String> = (0..25).map(|_| ask(&mut fixture, &alice, "bob/cli")).collect();
+    let carols = ask(&mut fixture, &carol, "bob/cli");
+
+    assert_eq!(exchanges(&mut fixture, ALICE).len(), 25);
+    let listed = exchanges(&mut fixture, BOB);
+    assert_eq!((listed.len(), &listed[20]["id"]), (26, &json!(carols)));
+
+    let answer = json!({"id": ids[24], "text": "Because."});
+    fixture.call(BOB, PERSON, "request.reply", answer).unwrap();
+    assert_eq!(exchanges(&mut fixture, BOB).len(), 25);
+}
+
+#[test]
 fn a_question_is_renewed_unless_its_asker_has_changed_something() {
     for (event, arrivals) in
         [("none", 1), ("block", 0), ("withdraw", 0), ("delete", 0), ("restore", 0)]

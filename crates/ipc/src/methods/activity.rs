@@ -375,7 +375,7 @@ pub struct Attention {
     /// The people from whom more messages are coming. Their mail to agents waits until all have arrived.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub backlogs: Vec<PersonId>,
-    /// The open exchanges: the oldest 20 for each person and state, and 500 in all.
+    /// The open exchanges: at most 500, starting with the oldest 20 for each person and state.
     #[serde(default)]
     pub exchanges: Vec<OpenExchange>,
     /// The devices that wait for `device.confirm`.

@@ -12,7 +12,7 @@ use messaging_ipc::shapes::{Direction, HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::state::{AgentCondition, ExchangeProgress};
-use super::{local_condition, within_limit};
+use super::{LISTED, local_condition, within_limit};
 use crate::agents::wake;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
@@ -103,7 +103,7 @@ pub(crate) fn delivered_requests(
     filter: OpenRequestFilter,
 ) -> Result<Vec<DeliveredRequest>, StoreError> {
     let mut requests = Vec::new();
-    let mut is_within_limit = within_limit();
+    let mut is_within_limit = within_limit(LISTED);
     let mut ignored = BTreeMap::new();
     for row in exchanges::open_requests(cx.tx, filter, cx.wall())? {
         let is_ignored = match ignored.entry(row.item.from_person.clone()) {

@@ -12,7 +12,7 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
 use super::state::{AgentCondition, ExchangeProgress};
-use super::{local_condition, status_text, within_limit};
+use super::{LISTED, local_condition, status_text, within_limit};
 use crate::access::Permit;
 use crate::agents::addresses;
 use crate::clients::views;
@@ -53,7 +53,7 @@ pub(super) fn list(
     exchanges.retain(|exchange| {
         exchange.next_step().is_some() || !engine.is_this_device(&exchange.peer.device)
     });
-    exchanges.retain(within_limit());
+    exchanges.retain(within_limit(LISTED));
     Ok(exchanges)
 }
 

@@ -308,6 +308,7 @@ fn mail_disappears_unless_an_agent_has_seen_it() {
     engines.advance(120_000);
     assert_eq!(withdraw(&mut engines, 0, &json!(id)), ["too_late"]);
     assert_eq!(engines.count(1, "SELECT count(*) FROM inbox"), 1);
+    assert_eq!(engines.count(0, "SELECT count(*) FROM sent_text"), 1, "the sender keeps it too");
 }
 
 #[test]

@@ -102,13 +102,26 @@ pub(crate) fn withdraw_mail(
         ));
     }
 
-    // The text is stored with the first copy, which may have been refused.
-    let is_unseen = !copies.iter().any(was_seen);
     for copy in &copies {
         withdraw_copy(engine, cx, me, copy)?;
     }
-    if is_unseen && let Some(first) = sent::get(cx.tx, id)?.filter(|row| row.first_copy.is_some()) {
-        mail_deletion::erase_sent_text(engine, cx, &first)?;
+    Ok(())
+}
+
+/// Erases the sender's text once no recipient has the mail. Until then, the sender needs it to know what they have read.
+fn erase_if_gone_everywhere(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    mail: &SentRow,
+) -> Result<(), StoreError> {
+    let copies = mail_copies::list(cx.tx, &mail.first_copy.unwrap_or(mail.id))?;
+    if copies
+        .iter()
+        .all(|copy| copy.stage == Stage::Rejected && !is_on_removed_device(&engine.realm, copy))
+    {
+        for copy in &copies {
+            mail_deletion::erase_sent_text(engine, cx, copy)?;
+        }
     }
     Ok(())
 }
@@ -132,7 +145,7 @@ fn withdraw_copy(
     // The removed device cannot be asked, but the person must learn that it has the text.
     if is_on_removed_device(&engine.realm, mail) {
         withdrawals::insert(cx.tx, &mail.id, &mail.to_device, &mail.to_person, &mail.to_label)?;
-        return Ok(mail_deletion::erase_sent_text(engine, cx, mail)?);
+        return Ok(mail_deletion::stop_sending(engine, cx, mail)?);
     }
 
     let id = &mail.id;
@@ -162,7 +175,7 @@ fn withdraw_copy(
         crate::store::outbox::send_retraction_first(cx.tx, &mail.to_device, id)?;
     }
 
-    Ok(mail_deletion::erase_sent_text(engine, cx, mail)?)
+    Ok(mail_deletion::stop_sending(engine, cx, mail)?)
 }
 
 fn send(
@@ -221,12 +234,13 @@ fn record_answer(
     refusal: Option<Code>,
 ) -> Result<(), StoreError> {
     // A peer without withdrawals would have confirmed the mail before it refused the signal.
-    let is_gone = |mail: SentRow| {
+    let is_gone = |mail: &SentRow| {
         refusal.is_none()
             || (refusal == Some(Code::InvalidRequest) && mail.stage == Stage::Accepted)
     };
-    if sent::get(cx.tx, id)?.is_some_and(is_gone) {
+    if let Some(mail) = sent::get(cx.tx, id)?.filter(is_gone) {
         end_delivery(engine, cx, id)?;
+        erase_if_gone_everywhere(engine, cx, &mail)?;
     }
     withdrawals::set_answer(cx.tx, id, device, refusal)
 }

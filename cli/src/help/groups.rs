@@ -1,8 +1,9 @@
 //! The commands in `messaging --help` and `messaging help all`, grouped by purpose.
 
 use clap::Command;
+use messaging_actions::text::wrap_prose;
 
-use crate::help::reference::{global_options, wrap_paragraph};
+use crate::help::reference::global_options;
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
@@ -82,7 +83,7 @@ pub(crate) fn is_everyday(command: &str) -> bool {
 /// Makes the root's help list the everyday commands only.
 pub(crate) fn with_everyday(root: Command, width: usize) -> Command {
     let about_text = root.get_about().map(ToString::to_string).unwrap_or_default();
-    let mut template = wrap_paragraph(&about_text, width) + "\n\n{usage-heading} {usage}\n";
+    let mut template = wrap_prose(width, &about_text) + "\n\n{usage-heading} {usage}\n";
     for (group, name, words) in EVERYDAY {
         if !group.is_empty() {
             template += &format!("\n{group}:\n");
@@ -94,17 +95,15 @@ pub(crate) fn with_everyday(root: Command, width: usize) -> Command {
     root.help_template(format!(
         "{template}\n{}\n\n{}\n",
         global_options(width),
-        wrap_paragraph(more_help_hint, width)
+        wrap_prose(width, more_help_hint)
     ))
 }
 
 /// Makes the root's help list every command by topic, and describe the global options.
 pub(crate) fn with_groups(root: Command, width: usize) -> Command {
     let about_text = root.get_long_about().map(ToString::to_string).unwrap_or_default();
-    let mut template: String = about_text
-        .split("\n\n")
-        .map(|paragraph| wrap_paragraph(paragraph, width) + "\n\n")
-        .collect();
+    let mut template: String =
+        about_text.split("\n\n").map(|paragraph| wrap_prose(width, paragraph) + "\n\n").collect();
     template += "{usage-heading} {usage}\n\n";
     for (heading, names) in GROUPS {
         template += &format!("{heading}:\n");
@@ -119,7 +118,7 @@ pub(crate) fn with_groups(root: Command, width: usize) -> Command {
 }
 
 fn format_row(name: &str, summary: &str, width: usize) -> String {
-    let summary = wrap_paragraph(summary, width.saturating_sub(MARGIN))
+    let summary = wrap_prose(width.saturating_sub(MARGIN), summary)
         .replace('\n', &format!("\n{:MARGIN$}", ""));
     format!("{:MARGIN$}{summary}\n", format!("  {name}"))
 }

@@ -3,7 +3,7 @@
 //! Spec: §11
 
 use clap::{Args as _, Command};
-use unicode_width::UnicodeWidthStr as _;
+use messaging_actions::text::wrap_prose;
 
 /// The marker that starts a doc comment's examples. They are shown after the options, where readers
 /// expect them.
@@ -23,7 +23,7 @@ pub(crate) fn global_options(width: usize) -> String {
     let globals = crate::invocation::globals::GlobalArgs::augment_args(Command::new(""));
     let names = globals.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
     let names =
-        wrap_paragraph(&names.into_iter().collect::<Vec<_>>().join(" "), width.saturating_sub(2));
+        wrap_prose(width.saturating_sub(2), &names.into_iter().collect::<Vec<_>>().join(" "));
     format!("Global options:\n  {}", names.replace('\n', "\n  "))
 }
 
@@ -48,11 +48,7 @@ fn with_template(command: Command, width: usize, globals: &str, inherits: bool) 
     let about = split_paragraphs(about);
     let template = format!(
         "{}\n\n{{usage-heading}} {{usage}}\n\n{args_section}{globals}{{after-help}}",
-        about
-            .iter()
-            .map(|paragraph| wrap_paragraph(paragraph, width))
-            .collect::<Vec<_>>()
-            .join("\n\n")
+        about.iter().map(|paragraph| wrap_prose(width, paragraph)).collect::<Vec<_>>().join("\n\n")
     );
     command = command.long_about(about.join("\n\n")).help_template(template).term_width(width);
     if examples.is_empty() { command } else { command.after_help(format!("Examples:\n{examples}")) }
@@ -63,24 +59,6 @@ fn split_paragraphs(text: &str) -> Vec<String> {
     text.split("\n\n")
         .map(|paragraph| paragraph.split_whitespace().collect::<Vec<_>>().join(" "))
         .collect()
-}
-
-/// Wraps a paragraph to at most `width` columns. This is the only use that `textwrap` would have, which is not worth its build time.
-pub(crate) fn wrap_paragraph(paragraph: &str, width: usize) -> String {
-    let mut out = String::new();
-    let mut column = 0;
-    for word in paragraph.split(' ') {
-        if column > 0 && column + 1 + word.width() > width {
-            out.push('\n');
-            column = 0;
-        } else if column > 0 {
-            out.push(' ');
-            column += 1;
-        }
-        out += word;
-        column += word.width();
-    }
-    out
 }
 
 /// Renders the manual page of a command with this full name, in roff.
@@ -242,13 +220,6 @@ The help below lists the exit statuses. Each [error code](codes.md) maps to one 
             }
         }
         words.into_iter().map(Into::into).collect()
-    }
-
-    #[test]
-    fn text_is_wrapped_between_words() {
-        assert_eq!(wrap_paragraph("one two three", 7), "one two\nthree");
-        assert_eq!(wrap_paragraph("unbreakable", 3), "unbreakable");
-        assert_eq!(split_paragraphs("a\nb\n\nc"), ["a b", "c"]);
     }
 
     #[test]

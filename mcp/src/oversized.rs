@@ -1,4 +1,4 @@
-//! Refuses a line that is over the size limit, without keeping it in memory.
+//! Refuses a line that the server would drop without an answer: one that is too long, or that its parser rejects.
 //! Spec: §11
 
 use messaging_ipc::request::RequestIdScanner;
@@ -28,9 +28,26 @@ impl OversizedLineScanner {
         self.refused = true;
         let message =
             format!("too_large: the request is longer than {LINE_BYTES} bytes and was not run");
-        let error = json!({ "code": INVALID_REQUEST, "message": message });
-        Some(format!("{}\n", json!({ "jsonrpc": "2.0", "id": id, "error": error })).into_bytes())
+        Some(error_line(&id, &message))
     }
+}
+
+/// Returns the error response for a request that is JSON, but which the server's parser rejects.
+pub(crate) fn refuse_unreadable(line: &[u8]) -> Option<Vec<u8>> {
+    // Skipping a value checks neither its depth nor the contents of its strings and numbers.
+    if serde_json::from_slice::<Value>(line).is_ok()
+        || serde_json::from_slice::<serde::de::IgnoredAny>(line).is_err()
+    {
+        return None;
+    }
+    let id = RequestIdScanner::default().scan(line)?;
+    let message = "invalid_request: the request has 128 or more levels, half of a surrogate pair or too large a number, and was not run";
+    Some(error_line(&id, message))
+}
+
+fn error_line(id: &Value, message: &str) -> Vec<u8> {
+    let error = json!({ "code": INVALID_REQUEST, "message": message });
+    format!("{}\n", json!({ "jsonrpc": "2.0", "id": id, "error": error })).into_bytes()
 }
 
 #[cfg(test)]

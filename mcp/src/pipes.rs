@@ -14,7 +14,7 @@ use tokio::io::{
 use tokio::sync::{Mutex as AsyncMutex, Notify};
 
 use crate::journal::McpReplayJournal;
-use crate::oversized::{LINE_BYTES, OversizedLineScanner};
+use crate::oversized::{LINE_BYTES, OversizedLineScanner, refuse_unreadable};
 use crate::stdio::{McpInputStream, McpOutputStream};
 
 /// The capacity of the in-process pipe, in bytes.
@@ -150,6 +150,9 @@ async fn forward_piece(
         }
     } else if ends_line {
         let line = std::mem::take(&mut paused.rest);
+        if let Some(refusal) = refuse_unreadable(&line) {
+            return pipes.write(&refusal).await;
+        }
         pipes.journal().record_incoming(&line);
         paused.to.write_all(&line).await?;
     }

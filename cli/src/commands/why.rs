@@ -19,6 +19,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::help::complete;
 use crate::input::address::CliRecipient;
+use crate::input::body::{self, TextPurpose};
 use crate::mail::asking::parse_wait_duration;
 use crate::terminal::prompt;
 use crate::terminal::render::CliOutput;
@@ -47,7 +48,7 @@ pub(crate) struct WhyArgs {
     /// FILE:LINE, FILE:FIRST-LAST, a file, a commit, A..B, or a link to a line or a commit
     #[arg(value_name = "PLACE", value_hint = clap::ValueHint::FilePath)]
     place: String,
-    /// Your question [default: you type it after seeing the commit; in a script, "Why was this changed?"]
+    /// Your question, or `-` to read standard input [default: you type it after seeing the commit; in a script, "Why was this changed?"]
     #[arg(value_name = "QUESTION")]
     question: Option<String>,
     /// Show your whole conversation in a pager, with its edits and commands; this asks nobody
@@ -85,6 +86,10 @@ impl WhyArgs {
                 "--full shows only your own conversations",
                 "leave out --full to ask that person, or leave out --to.",
             ));
+        }
+        if self.question.as_deref() == Some("-") {
+            let text = body::read_chat_text(context, None, TextPurpose::AgentMessage).await?;
+            self.question = Some(text.trim().to_owned());
         }
         self.question.take_if(|text| text.trim().is_empty());
         let typed = self.place.clone();

@@ -26,6 +26,9 @@ const KINDS: [(&str, &str, &str); 4] = [
 /// ticket.
 const MOST_BYTES: usize = 16 * TICKET_CHARS;
 
+/// The maximum number of lines searched. The whole input is searched again after each line, so this limits the time.
+const MOST_LINES: usize = 1_000;
+
 /// The longest pause between the parts of one paste.
 const PASTE_GAP: Duration = Duration::from_millis(100);
 
@@ -54,7 +57,11 @@ impl PastedInput {
 
     /// Whether the input is not empty and no longer than the longest ticket.
     pub(crate) fn has_plausible_size(&self) -> bool {
-        (1..=TICKET_CHARS).contains(&self.0.trim_ascii().len())
+        (1..=TICKET_CHARS).contains(&self.0.trim_ascii().len()) && !self.is_at_limit()
+    }
+
+    fn is_at_limit(&self) -> bool {
+        self.0.len() >= MOST_BYTES || self.0.split(|byte| *byte == b'\n').count() > MOST_LINES
     }
 
     fn is_blank(&self) -> bool {
@@ -70,6 +77,10 @@ impl PastedInput {
         find_pasted(&self.0, prefix).map_err(|error| {
             let other_kind = KINDS.iter().find(|(other, ..)| find_pasted(&self.0, other).is_ok());
             match (error, other_kind) {
+                _ if self.is_at_limit() => CliError::usage(
+                    format!("there is no whole {name} in the first {MOST_LINES} lines or {} KiB of the input", MOST_BYTES / 1_024),
+                    paste_whole_hint,
+                ),
                 (PasteError::Incomplete, _) => CliError::usage(
                     format!("the {name} is incomplete or damaged"),
                     paste_whole_hint,
@@ -168,7 +179,7 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
     let is_terminal = std::io::stdin().is_terminal();
     let mut stdin = std::io::stdin().lock().take(MOST_BYTES as u64);
     let mut text = Vec::new();
-    loop {
+    for _ in 0..MOST_LINES {
         let line_start = text.len();
         let buffered = stdin.fill_buf().map_or(0, <[u8]>::len);
         // A read error ends the input. The caller then reports a missing or incomplete text.
@@ -206,4 +217,5 @@ fn read_pasted_lines(prefix: &str) -> Vec<u8> {
             Err(_) => {}
         }
     }
+    text
 }

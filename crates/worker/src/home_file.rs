@@ -1,6 +1,6 @@
 //! Reads and changes a private JSON file in the home that holds keys, such as `offers.json`.
 
-use std::io;
+use std::io::{self, Read as _};
 use std::path::Path;
 
 use messaging_core::input;
@@ -18,10 +18,15 @@ pub fn read<File: DeserializeOwned + Default>(
     name: &str,
 ) -> Result<File, HomeFileError> {
     let path = home.join(name);
-    let bytes = match std::fs::read(&path) {
+    let file = match std::fs::File::open(&path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(File::default()),
-        read => read.map_err(|error| unusable(&path, &error))?,
+        opened => opened.map_err(|error| unusable(&path, &error))?,
     };
+    let mut bytes = Vec::new();
+    file.take(MOST_BYTES + 1).read_to_end(&mut bytes).map_err(|error| unusable(&path, &error))?;
+    if bytes.len() as u64 > MOST_BYTES {
+        return Err(unusable(&path, &format!("it is larger than {} MiB", MOST_BYTES >> 20)));
+    }
 
     let text = input::text(&bytes).map_err(|_| unusable(&path, &"it is not text"))?;
     // serde's own message could quote a key.
@@ -56,4 +61,25 @@ pub fn change<File: DeserializeOwned + Serialize + Default, T>(
 
 fn unusable(path: &Path, why: &dyn std::fmt::Display) -> HomeFileError {
     HomeFileError(format!("cannot use {}: {why}", path.display()))
+}
+
+/// The largest file that is read. A real one has a few kilobytes.
+const MOST_BYTES: u64 = 16 << 20;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn huge_file_is_refused_and_left_as_it_is() {
+        let home = tempfile::tempdir().unwrap();
+        files::create_private_folders(&home.path().join("run")).unwrap();
+        let path = home.path().join("authors.json");
+        let size = 4 * MOST_BYTES;
+        std::fs::File::create(&path).unwrap().set_len(size).unwrap();
+
+        let error = change(home.path(), "authors.json", |_: &mut Vec<String>| ()).unwrap_err();
+        assert!(error.0.contains("authors.json: it is larger than 16 MiB"), "{error:?}");
+        assert_eq!(path.metadata().unwrap().len(), size);
+    }
 }

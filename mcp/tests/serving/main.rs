@@ -476,6 +476,22 @@ fn a_line_over_the_limit_is_refused_and_the_next_line_is_served() {
 }
 
 #[test]
+fn request_that_the_parser_rejects_gets_an_answer() {
+    let home = private_home();
+    let mut host = initialized(&mut program(home.path()));
+    let nested = |levels| "[".repeat(levels) + &"]".repeat(levels);
+    for value in [nested(200), nested(1_000_000), r#""\ud800""#.to_owned(), "1e999".to_owned()] {
+        let line =
+            format!(r#"{{"jsonrpc":"2.0","method":"ping","params":{{"a":{value}}},"id":"odd"}}"#);
+        writeln!(host.to.as_mut().unwrap(), "{line}").unwrap();
+        let answer = host.line();
+        assert_eq!((&answer["id"], &answer["error"]["code"]), (&json!("odd"), &json!(-32_600)));
+    }
+    assert_eq!(host.ask("ping", json!({}))["result"], json!({}));
+    assert_eq!(host.close(), Some(0));
+}
+
+#[test]
 fn tools_are_listed_soon_after_a_cold_start() {
     let mut times: Vec<Duration> = (0..5)
         .map(|_| {

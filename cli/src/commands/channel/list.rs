@@ -23,7 +23,11 @@ pub(crate) struct ChannelListArgs {}
 impl ChannelListArgs {
     pub(super) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
-        let conversations = conversations::list_channels(&link).await?;
+        let mut conversations = conversations::list_channels(&link).await?;
+        // A list of channels ends up in logs, so it has no message's text.
+        for view in &mut conversations {
+            view.last = None;
+        }
         let mut table =
             OutputTable::new(&["CHANNEL", "MEMBERS", "CREATOR", "UNREAD", "LAST"], "No channels.");
         let names = DisplayNames::of(&link, &conversations).await;

@@ -70,7 +70,7 @@ pub(super) fn nothing_found(story: &ChangeStory, is_own: bool, now: Ms) -> Strin
         MissingCause::NoConversations => ". Neither Claude Code nor Codex has saved one for this repository on this computer.".to_owned(),
         MissingCause::MadeElsewhere => format!(". It was probably written by hand, on another computer or with another tool. This repository has {saved}."),
     };
-    format!("Nothing found. No conversation of yours wrote this{cause}")
+    format!("Nothing found. No conversation on this computer wrote this{cause}")
 }
 
 pub(crate) fn history_limit(limit: &HistoryLimit) -> String {

@@ -95,7 +95,7 @@ def test_an_answer_is_offered_for_the_next_question_about_its_line(lab, ada):
     bob = PersonsTerminal(lab.bob)
     for person in (lab.bob, cleo):
         shell(person, f"git fetch {lab.alice.work}; git reset --hard FETCH_HEAD")
-    lab.alice.cli("why", "a.py:2", "ALICES-WORDS", "--to", "bob", "--no-wait")
+    lab.alice.cli("why", "a.py:2", "-", "--to", "bob", "--no-wait", stdin="ALICES-WORDS\n")
     assert until(lambda: waiting(lab.bob))
     bob.start("messaging answer")
     write_answer(bob, "The gateway allows two.")

@@ -125,6 +125,10 @@ fn a_ticket_is_taken_from_standard_input_alone() {
             2
         );
     }
+    for endless in ["y\n".repeat(20_000), "y".repeat(65_536)] {
+        let ran = fed(daemon.home(), endless.as_bytes(), &["team", "join", "--label", "laptop"]);
+        assert!(ran.status == 2 && ran.stderr.contains("first 1000 lines or 64 KiB"), "{ran:?}");
+    }
     let ran = with(&daemon, &["team", "join", TICKET]);
     assert_eq!((ran.status, ran.stderr.contains("eyJ")), (2, false), "{ran:?}");
     assert!(ran.stderr.contains("standard input"));

@@ -241,11 +241,13 @@ pub(crate) fn record_activity(
 /// Migrates a person's search terms to their folded form.
 fn refresh_terms(tx: &mut StoreTx<'_>, person: &HostedPerson) -> Result<(), StoreError> {
     let Some(profile) = get(tx, person)? else { return Ok(()) };
-    let terms = search_terms(&profile);
-    if terms.iter().all(|term| term.is_ascii()) {
+    // ASCII has always been folded in the same way.
+    if profile.name.as_ref().is_none_or(|name| name.is_ascii())
+        && profile.email.as_ref().is_none_or(|email| email.as_str().is_ascii())
+    {
         return Ok(());
     }
-    put(tx, person, &profile, &terms)
+    put(tx, person, &profile, &search_terms(&profile))
 }
 
 /// Returns a person's search terms, folded.

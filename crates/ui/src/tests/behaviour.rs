@@ -71,7 +71,8 @@ fn an_arriving_request_never_takes_a_key() {
     assert_eq!(rig.press("y"), []);
     // A new request becomes selected by itself, because the selected request disappeared or the
     // list was empty.
-    let calm = DeviceOverview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
+    let mut calm = DeviceOverview { sessions: Vec::new(), tasks: Vec::new(), ..with_requests(&[]) };
+    calm.attention.exchanges.clear();
     for before in [with_requests(&[1]), calm] {
         let mut rig = ScreenFixture::new(80, 24);
         rig.show(before);

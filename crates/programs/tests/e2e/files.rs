@@ -624,7 +624,8 @@ fn a_full_disk_on_any_side_is_named_and_leaves_no_file() {
 #[test]
 fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
     let mut fixture = E2eFixture::with(&["--metrics", "127.0.0.1:0"]);
-    let (alice, bob) = two(&fixture);
+    let (alice, mut bob) = two(&fixture);
+    keep_no_files(&mut bob);
     let id = send(&alice, "bob/cli", &sample(fixture.path(), "dump", SEGMENT).0);
     arrived(&bob, &id);
     fs::remove_dir_all(fixture.path().join("relay.db-files")).unwrap();

@@ -55,7 +55,9 @@ pub(crate) const fn for_code(code: Code) -> &'static str {
         Code::TicketRequired => "start this from the host.",
         Code::TicketInvalid => "start this from the host again.",
         Code::DaemonUnavailable => "run `messaging daemon start`.",
-        Code::DaemonMismatch => "run `messaging daemon restart`.",
+        Code::DaemonMismatch => {
+            "run `messaging daemon restart`. That downgrades a newer daemon, so use the newer program if you have one."
+        }
         Code::Internal => "run `messaging daemon logs`.",
     }
 }

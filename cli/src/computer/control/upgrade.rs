@@ -33,7 +33,14 @@ pub(crate) async fn restart_if_older(context: &CliContext) -> Result<(), CliErro
     {
         return Ok(());
     }
-    run_daemon_program(&context.home()?, &["--check-start".to_owned()]).await?;
+    let old_version = one_line(&daemon.version, 40);
+    if let Err(fault) = run_daemon_program(&context.home()?, &["--check-start".to_owned()]).await {
+        let message = format!(
+            "the daemon still runs version {old_version}, because this version could not start: {}",
+            fault.message
+        );
+        return Err(CliError { message: message.into(), ..fault });
+    }
 
     super::stop(context).await?;
     if installed_service.is_some_and(|(_, service)| service.start().is_ok()) {
@@ -42,8 +49,7 @@ pub(crate) async fn restart_if_older(context: &CliContext) -> Result<(), CliErro
     // If the service failed to start the daemon, this direct start fails too and reports why.
     context.with_progress("starting the daemon", start_if_stopped(context, START_TIMEOUT)).await?;
     context.print_note(&format!(
-        "Restarted the daemon, to upgrade it from version {} to {}.",
-        one_line(&daemon.version, 40),
+        "Restarted the daemon, to upgrade it from version {old_version} to {}.",
         release()
     ));
     Ok(())

@@ -43,14 +43,14 @@ fn compressed_format_error(bytes: &[u8]) -> Option<TextDecodeError> {
     Some(TextDecodeError::Packed { format, unpack })
 }
 
-/// Whether over a quarter of a text is NUL, or over 2 % is control characters that terminal output rarely has.
-/// Such characters count only beside a NUL or an invalid byte, because some logs separate fields with them.
+/// Whether over a quarter of a text is NUL, or over a third is control characters that terminal output rarely has.
+/// Beside a NUL or an invalid byte, 2 % of those are enough. Otherwise they may separate the fields of a log.
 fn is_binary(text: &str, is_damaged: bool) -> bool {
     let is_stray = |c: char| c.is_control() && !matches!(c, '\0' | '\u{7}'..='\r' | '\u{1b}');
     let length = text.chars().count();
     let nul_count = text.matches('\0').count();
-    let has_many_strays = 50 * text.matches(is_stray).count() > length;
-    4 * nul_count > length || (has_many_strays && (is_damaged || nul_count > 0))
+    let stray_weight = if is_damaged || nul_count > 0 { 50 } else { 3 };
+    4 * nul_count > length || stray_weight * text.matches(is_stray).count() > length
 }
 
 /// The next step for text in a code page.
@@ -91,7 +91,7 @@ mod tests {
     fn utf16_needs_its_byte_order_mark() {
         let utf16 =
             |text: &str| -> Vec<u8> { text.encode_utf16().flat_map(u16::to_le_bytes).collect() };
-        for text in ["a test passed\r\n", "Ошибка сборки\r\n"] {
+        for text in ["a test passed\r\n", "Ошибка сборки\r\n", "Привет"] {
             assert_eq!(decode(&utf16(&format!("\u{feff}{text}"))), Ok((text.to_owned(), None)));
             assert_eq!(decode(&utf16(text)), Err(TextDecodeError::Binary), "{text}");
         }

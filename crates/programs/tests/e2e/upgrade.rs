@@ -58,6 +58,7 @@ fn older_daemon_keeps_running_if_this_version_could_not_start() {
 
     let ran = alice.run(&["inbox"]);
     assert!(ran.status != 0 && ran.stderr.contains("log.level"), "{ran:?}");
+    assert!(ran.stderr.contains(&format!("still runs version {OLD}")), "{ran:?}");
     assert_eq!(alice.call("daemon.status", json!({}))["version"], OLD);
 }
 

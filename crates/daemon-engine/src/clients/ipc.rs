@@ -36,7 +36,12 @@ pub(crate) struct IpcConnections {
     /// outlives its client, because the agent's shell does too. Stale entries are harmless, because
     /// a dead process is never the ancestor of a client.
     hosts: BTreeSet<ProcessId>,
+    /// The sessions that existed when the daemon started. Their servers need a moment to connect again.
+    pub(crate) sessions_at_start: BTreeSet<SessionId>,
 }
+
+/// How long after its start a daemon expects the agents' servers to be back, in ms.
+const REJOIN_MS: u64 = 10_000;
 
 /// The maximum number of harness processes that are remembered.
 const HOSTS: usize = 1_024;
@@ -456,7 +461,15 @@ pub(crate) fn on_connection_closed(
                 engine.warnings.remove_session(row.id);
                 engine.approvals.on_agent_ended(cx, row.id);
             }
-            if sessions::keep_addressable(cx, &row)? {
+            // After a restart, a hook may come and go before its agent's server is back. That ends no conversation.
+            let may_rejoin = engine.ipc.sessions_at_start.contains(&row.id)
+                && cx.mono() < engine.facts.started.mono.plus(REJOIN_MS);
+            let is_newly_kept = if may_rejoin {
+                sessions::mark_kept(cx, &row)?
+            } else {
+                sessions::keep_addressable(cx, &row)?
+            };
+            if is_newly_kept {
                 engine.presence.mark_changed();
             }
         }

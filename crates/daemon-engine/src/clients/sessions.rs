@@ -394,6 +394,19 @@ pub(crate) fn keep_addressable(
     cx: &mut TurnContext<'_, '_>,
     row: &SessionRow,
 ) -> Result<bool, StoreError> {
+    let is_newly_kept = mark_kept(cx, row)?;
+    if is_newly_kept {
+        forget_conversation(cx, row)?;
+    }
+    Ok(is_newly_kept)
+}
+
+/// Does the same as [`keep_addressable`], for a conversation that may go on. What it has been shown stays shown, until
+/// another conversation takes the session over.
+pub(crate) fn mark_kept(
+    cx: &mut TurnContext<'_, '_>,
+    row: &SessionRow,
+) -> Result<bool, StoreError> {
     if !row.kind().is_kept() || row.kept_at.is_some() || row.closed_at.is_some() {
         return Ok(false);
     }
@@ -408,7 +421,6 @@ pub(crate) fn keep_addressable(
         folder: session_origins::get(cx.tx, row.id)?.start_folder.or_else(|| row.folder.clone()),
         ..row.clone()
     };
-    forget_conversation(cx, row)?;
     sessions::update(cx.tx, &kept_row)?;
     cx.mark_session_changed(row.id);
     cx.log(LogEvent::SessionKept { name: row.name.clone(), agent: row.agent.clone() });

@@ -104,6 +104,8 @@ pub(crate) fn start_once(
     }
     key_directory::resume(engine, cx)?;
     sessions::mark_all_kept(cx)?;
+    engine.ipc.sessions_at_start =
+        crate::store::sessions::open(cx.tx)?.iter().map(|row| row.id).collect();
     let offers = engine.lifecycle.offers.clone();
     restore::run(engine, cx, offers.as_ref())?;
     restore_config(engine, cx)?;

@@ -5,6 +5,7 @@
 use serde_json::{Value, json};
 
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
+use super::merged;
 
 /// Alice's `api` writes to Bob's `web`, which has hooks and works in `/shop`.
 struct AgentNewsFixture {
@@ -116,6 +117,32 @@ fn every_kind_of_acknowledgement_waits_for_its_confirmation_and_is_undone_withou
 
         fixture.bob("news.settle", json!({"sent": true}));
         assert_eq!(fixture.stage(&id), stage, "{method}");
+    }
+}
+
+#[test]
+fn hook_that_ends_before_its_server_is_back_from_a_restart_repeats_nothing() {
+    for (pause_ms, is_same_conversation, expected) in
+        [(500, true, &NOTHING[..]), (500, false, &["x"]), (11_000, true, &["x"])]
+    {
+        let mut fixture = AgentNewsFixture::new();
+        let id = fixture.writes("x");
+        fixture.bob("news.ack", json!({"ids": [id], "read": [id]}));
+        fixture.engines.restart(1);
+        fixture.engines.advance(pause_ms);
+        let hook = fixture.engines.resume(&fixture.bob);
+        fixture
+            .engines
+            .ask(&hook, "session.register", merged(json!({"agent": "codex"}), &hooked()))
+            .unwrap();
+        fixture.engines.leave(&hook);
+
+        fixture.bob = if is_same_conversation {
+            fixture.engines.resume(&hook)
+        } else {
+            fixture.engines.session(1, "web", hooked())
+        };
+        assert_eq!(fixture.news(json!({})), expected, "{pause_ms} {is_same_conversation}");
     }
 }
 

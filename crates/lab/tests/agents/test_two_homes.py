@@ -1,5 +1,7 @@
 """From nothing to an agent's answer, between two homes, with the real Claude Code and the real `iroh-relay`."""
 
+import re
+
 import pytest
 
 from support.agents import can_wake, install
@@ -7,7 +9,6 @@ from support.devices import typed
 from support.harnesses import ClaudeCode
 from support.lab import until
 from support.networks import Internet, Laptop, Router
-from support.window_requests import choose, requests
 
 pytestmark = [pytest.mark.long, pytest.mark.networks]
 
@@ -37,18 +38,15 @@ def test_ada_invites_bob_asks_his_agent_and_gets_the_answer_on_another_network(l
     window = agent.interactive()
     assert can_wake(bob, "work") and ada.knows("bob/work"), window.screen
 
+    bob.trust(ada)
     asking = typed(ada, "messaging ask bob/work 'Which port does the shop use?' --wait 10m")
-    assert window.shows("> Which port does the shop use?", 60), asking.screen + window.screen
-    assert not agent.model.has_request()
-    (request,) = requests(bob)
-    choose(window, "Allow")
     turn = agent.model.next(60)
-    assert request["id"] in turn.text
-    turn = agent.use(turn, "read", id=request["id"])
+    request = re.findall(r"\bid (\w{26})", turn.new)[-1]
+    turn = agent.use(turn, "read", id=request)
     assert "Which port does the shop use?" in turn.new
 
     ada.sleep()
-    agent.use(turn, "send", to="ada/cli", replyTo=request["id"], text="The shop uses port 8080.").say()
+    agent.use(turn, "send", to="ada/cli", replyTo=request, text="The shop uses port 8080.").say()
     assert until(lambda: not bob.is_connected(), 90, 1)
     assert "8080" not in asking.screen
 

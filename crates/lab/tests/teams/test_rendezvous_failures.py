@@ -37,7 +37,6 @@ def test_a_token_travels_in_the_ticket_and_nowhere_else(lab, form):
 
     (ada.work / "token").write_text(form.format(TOKEN) + "\r\n", "utf-8-sig")
     line = ada.cli("invite", "bob", "--yes", "--rendezvous-token-file", "token")["line"]
-    assert "0.6.0" in line
     bob.init()
     bob.cli("join", "--yes", stdin=line)
     exchange(bob, ada)

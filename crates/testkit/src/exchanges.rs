@@ -138,9 +138,20 @@ impl ExchangeSim {
         serde_json::from_value(listed).unwrap_or_default()
     }
 
+    /// Takes the news of a denied input off the asker's list. Its task is listed beside it, and stays open.
+    fn dismiss_denied_input(&mut self) {
+        let list = self.list(ASKER);
+        for denial in list.iter().filter(|exchange| exchange.denied && exchange.task_id.is_some()) {
+            if list.iter().any(|task| task.task_id == denial.task_id && task.id != denial.id) {
+                self.team.must(ASKER, "exchange.dismiss", json!({"ids": [denial.id]}));
+            }
+        }
+    }
+
     /// Lets the agents finish, checks both lists, and takes one listed step. Returns whether there was one.
     fn take_step(&mut self) -> bool {
         self.run_agents();
+        self.dismiss_denied_input();
         let lists = [ASKER, OWNER].map(|device| self.list(device));
         self.check(&lists);
 

@@ -229,7 +229,8 @@ fn devices_that_were_away_read_the_same_in_teams_and_directories() {
 #[test]
 fn every_open_exchange_is_in_one_list_and_its_step_moves_it_on() {
     let mut states = BTreeSet::new();
-    for seed in 0..6 {
+    // In the last two, the input that a task needs is denied, from a person and from an agent.
+    for seed in (0..6).chain([13, 29]) {
         let (report, reached) = messaging_testkit::exchanges::run(seed, None);
         assert_eq!(report.violations, [""; 0], "simulate --exchanges --seed {seed}");
         states.extend(reached);

@@ -75,6 +75,9 @@ impl ExchangeSim {
             }
         }
         self.call_as_agent(device, "news.settle", json!({"sent": true}));
+        if is_prompted && device == ASKER {
+            self.repeat_denied_input();
+        }
 
         match if is_prompted || device == ASKER { 9 } else { self.rng.below(10) } {
             0 => return self.close_owners_agent(),
@@ -99,6 +102,22 @@ impl ExchangeSim {
             }
         }
         self.set_agent_state(device, "idle");
+    }
+
+    /// Has the asking agent answer a task's question again, if its last answer was denied.
+    fn repeat_denied_input(&mut self) {
+        let page = self.call_as_agent(ASKER, "task.list", json!({}));
+        for listed in page["tasks"].as_array().into_iter().flatten() {
+            let task =
+                self.call_as_agent(ASKER, "task.get", json!({"taskId": listed["id"]}))["task"]
+                    .take();
+            let last_input = task["followUps"].as_array().and_then(|inputs| inputs.last());
+            if task["status"]["state"] == "TASK_STATE_INPUT_REQUIRED"
+                && last_input.is_some_and(|input| input["stage"] == "rejected")
+            {
+                self.read_outcome(&json!({"task": task}));
+            }
+        }
     }
 
     fn answer(&mut self, request: &Value) {

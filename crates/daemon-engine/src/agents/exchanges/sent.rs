@@ -142,10 +142,15 @@ impl SentRequest {
             (Some(task), _) => {
                 let asks = matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired);
                 let delay = super::stated_delay(&task.status["message"]);
-                if asks && delay.is_none() && awaited::has_open_question(cx.tx, &task.id)? {
+                let latest = sent::follow_ups(cx.tx, &task.id, &task.request_id, 1)?.pop();
+                // Input that was denied or has expired never reached the agent, which still waits for some.
+                let is_input_lost = latest.as_ref().is_some_and(|row| row.stage.is_final());
+                if asks
+                    && delay.is_none()
+                    && (is_input_lost || awaited::has_open_question(cx.tx, &task.id)?)
+                {
                     returned(ExchangeState::NeedsInput, true)
                 } else {
-                    let latest = sent::follow_ups(cx.tx, &task.id, &task.request_id, 1)?.pop();
                     let latest = latest.filter(|row| !row.stage.is_final());
                     on_its_way(engine, cx.tx, latest.as_ref().unwrap_or(message), delay, cx.wall())?
                 }

@@ -143,7 +143,13 @@ impl WhyArgs {
 
 impl TracedPlace {
     fn read(typed: &str) -> Result<Self, PlaceError> {
-        let folder = std::env::current_dir().with_path("open the folder", ".")?;
+        let mut folder = std::env::current_dir().with_path("open the folder", ".")?;
+        // An alias of git runs at the top of the checkout, and this names the folder where it was typed.
+        if let Some(prefix) =
+            std::env::var_os("GIT_PREFIX").filter(|_| folder.join(".git").exists())
+        {
+            folder.push(prefix);
+        }
         let (repository, place) = CodePlace::find(typed, &folder)?;
         let history = PlaceHistory::read(&repository, &place)?;
         Ok(Self { repository, place, history })

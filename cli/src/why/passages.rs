@@ -1,11 +1,15 @@
 //! Opens and searches the person's saved conversations, for `why` and `answer`.
 //! Spec: §11 "Answers"
 
+use std::io::{IsTerminal as _, stderr, stdin, stdout};
+
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
 use messaging_harness::caller::may_run_below_harness;
 use messaging_harness::provider::own_variables;
+use messaging_ipc::call;
+use messaging_ipc::params::Nothing;
 use messaging_runtime::clock;
 use messaging_runtime::program::quoted;
 use messaging_share::ShareHarness;
@@ -17,7 +21,6 @@ use messaging_worktree::repository::Repository;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::invocation::access;
-use crate::terminal::prompt;
 use crate::terminal::render::safe_line;
 
 /// Lists the transcripts, if the person is asking in a terminal. No daemon takes part, so this is the only check.
@@ -26,7 +29,9 @@ pub(crate) async fn open_catalog(context: &CliContext) -> Result<TranscriptCatal
     access::require_person(context).map_err(|fault| {
         if context.caller().is_agent() { fault.with_remedy(REMEDY) } else { fault }
     })?;
-    if may_run_below_harness() || !prompt::can_ask() {
+    // An editor's extension shares the editor's terminal, but gives its commands only pipes.
+    let has_terminal = stdin().is_terminal() || stdout().is_terminal() || stderr().is_terminal();
+    if may_run_below_harness() || !has_terminal {
         let why = "your conversations are shown only in a terminal that no agent has started";
         return Err(CliError::new(Code::Forbidden, why).with_remedy(REMEDY));
     }
@@ -46,6 +51,20 @@ pub(crate) async fn run_with_progress<T: Send + 'static>(
 ) -> Result<T, CliError> {
     let outcome = context.with_progress(label, tokio::task::spawn_blocking(work)).await;
     outcome.map_err(|error| CliError::new(Code::Internal, error.to_string()))?
+}
+
+/// Names the person's other computers if a search has found nothing, because the conversation may be on one of them.
+pub(crate) async fn other_computers(context: &CliContext, story: &ChangeStory) -> Vec<String> {
+    let list = async {
+        let link = context.connect().await.ok()?;
+        link.call::<call::DeviceList>(&Nothing {}).await.ok()
+    };
+    let list = if story.conversations.is_empty() { list.await } else { None };
+    let devices = list.into_iter().flat_map(|list| list.devices);
+    devices
+        .filter(|device| device.current && device.own.is_none())
+        .map(|device| safe_line(device.label.as_str()))
+        .collect()
 }
 
 pub(crate) fn format_day(at: Ms) -> String {

@@ -57,6 +57,8 @@ pub(crate) struct StoryPage<'a> {
     pub(crate) limits: &'a [HistoryLimit],
     /// The file's name today, if the commit may have had another.
     pub(crate) path: Option<&'a str>,
+    /// The names of the person's other computers.
+    pub(crate) other_computers: Vec<String>,
 }
 
 impl PageStyle {
@@ -89,7 +91,8 @@ impl PageStyle {
 
 impl<'a> StoryPage<'a> {
     pub(crate) fn new(story: &'a ChangeStory, style: PageStyle) -> Self {
-        Self { story, style, identity: GitIdentity::of(&story.repository), limits: &[], path: None }
+        let identity = GitIdentity::of(&story.repository);
+        Self { story, style, identity, limits: &[], path: None, other_computers: Vec::new() }
     }
 
     /// Draws the page. Each hint is a label and a command.
@@ -98,7 +101,11 @@ impl<'a> StoryPage<'a> {
         let ending = [self.note_rows(), self.hint_rows(hints)];
         let Some(best) = best else {
             let is_own = self.commit().is_none_or(|commit| self.identity.is_author_of(commit));
-            let verdict = wording::nothing_found(self.story, is_own, self.style.screen.now);
+            let mut verdict = wording::nothing_found(self.story, is_own, self.style.screen.now);
+            if is_own && !self.other_computers.is_empty() {
+                let names = self.other_computers.join(" or ");
+                verdict += &format!(" If you did this work on {names}, run the command there.");
+            }
             let verdict = vec![self.style.wrap(TextStyle::Plain, &verdict)];
             return join_sections(
                 &[self.change_sections(BodyLength::Whole), verdict, ending.into()].concat(),

@@ -147,7 +147,7 @@ pub fn may_run_below_harness() -> bool {
         |harness: Harness| harness != Harness::Cursor && !harness.row().variables.is_empty();
     agent_marker_variables().any(|name| std::env::var_os(name).is_some())
         || ProcessAncestry::current().is_none_or(|family| {
-            !family.is_typed()
+            !family.is_part_of_typed_line()
                 || family
                     .ancestors
                     .iter()

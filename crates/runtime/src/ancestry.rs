@@ -200,12 +200,22 @@ impl ProcessAncestry {
     }
 
     fn is_user_launched_in(&self, table: &impl ProcessTable) -> bool {
+        self.is_terminals_job(table, &[]) && table.reads_terminal(self.me.pid)
+    }
+
+    /// Like [`Self::is_typed`], but its input may be redirected, and it may run under `time` or as an alias of git.
+    #[must_use]
+    pub fn is_part_of_typed_line(&self) -> bool {
+        self.is_terminals_job(&SystemProcessTable, &["git", "gtime", "time"])
+    }
+
+    fn is_terminals_job(&self, table: &impl ProcessTable, wrappers: &[&str]) -> bool {
+        let is_between = |name: &str| is_shell_or_launcher(name) || wrappers.contains(&name);
+        let starter = self.ancestors.iter().find(|(_, name)| !is_between(name));
         // Process 1 adopts orphans, whatever its name.
-        let starter = self.launching_ancestor().filter(|(process, _)| process.pid != 1);
-        starter.is_some_and(|(_, name)| {
-            is_interactive_parent(name) || EDITORS.contains(&name.as_str())
-        }) && table.reads_terminal(self.me.pid)
-            && table.is_foreground(self.me.pid)
+        starter.is_some_and(|(process, name)| {
+            process.pid != 1 && (is_interactive_parent(name) || EDITORS.contains(&name.as_str()))
+        }) && table.is_foreground(self.me.pid)
     }
 
     /// Returns the nearest ancestor that is not a shell or launcher.

@@ -44,6 +44,7 @@ pub(super) async fn show(
     let style = PageStyle::for_screen(context.screen.clone());
     let mut page = StoryPage::new(&story, style.clone());
     page.limits = &traced.history.limits;
+    page.other_computers = passages::other_computers(context, &story).await;
     if let CodePlace::File(file) = &traced.place {
         page.path = Some(&file.path);
     }

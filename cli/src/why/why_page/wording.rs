@@ -61,7 +61,9 @@ pub(super) fn nothing_found(story: &ChangeStory, is_own: bool, now: Ms) -> Strin
     let name = one_line(&story.repository.name(), 60);
     let saved = count_with_noun(story.conversation_count as u64, "saved conversation");
     if story.change.is_none() {
-        return format!("Nothing found in your {saved} of Claude Code and Codex in {name}.");
+        return format!(
+            "Nothing found in your {saved} of Claude Code and Codex in {name} on this computer."
+        );
     }
 
     let cause = match story.missing_cause(now) {

@@ -71,6 +71,7 @@ pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
 pub(crate) mod tombstones;
+mod trigrams;
 pub(crate) mod unconfirmed;
 pub(crate) mod used_grants;
 pub(crate) mod waiting_mail;

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::{ColumnReader, to_db_integer};
+use super::trigrams::{quote_phrase, short_word_query};
 
 const TABLES: [&str; 2] = ["inbox", "sent_text"];
 /// The maximum messages and bytes indexed in one step.
@@ -116,25 +117,25 @@ pub(crate) fn candidates(
     for word in words.iter().flat_map(|word| word.split('\0')) {
         trigrams.extend(word.chars().collect::<Vec<_>>().windows(3).map(String::from_iter));
     }
-    let terms: Vec<_> = trigrams
-        .iter()
-        .take(64)
-        .map(|trigram| format!("\"{}\"", trigram.replace('"', "\"\"")))
-        .collect();
-    if terms.is_empty() {
-        return Ok(None);
-    }
+    let phrases: Vec<_> = trigrams.iter().take(64).map(|trigram| quote_phrase(trigram)).collect();
+    let longest =
+        words.iter().flat_map(|word| word.split('\0')).max_by_key(|word| word.chars().count());
+
     let mut ids = BTreeSet::new();
     for table in TABLES {
+        let query = match longest {
+            Some(word) if phrases.is_empty() => short_word_query(view, table, word)?,
+            _ => Some(phrases.join(" AND ")),
+        };
+        let Some(query) = query else { return Ok(None) };
         let sql = format!(
             "SELECT id FROM {table}_found(?1) AS found CROSS JOIN {table} ON {table}.rowid = found.rowid
              UNION ALL SELECT id FROM {table} WHERE rowid > ?2 LIMIT ?3"
         );
-        let values = params![
-            terms.join(" AND "),
-            indexed_up_to(view, table)?,
-            to_db_integer(MOST_CANDIDATES as u64)
-        ];
+        // An empty phrase matches nothing, whereas an empty query is an error.
+        let query = if query.is_empty() { quote_phrase("") } else { query };
+        let values =
+            params![query, indexed_up_to(view, table)?, to_db_integer(MOST_CANDIDATES as u64)];
         ids.extend(view.rows(&sql, values, |row| row.get::<_, String>(0))?);
     }
     Ok((ids.len() < MOST_CANDIDATES).then(|| ids.into_iter().collect()))

@@ -357,3 +357,31 @@ fn mail_is_found_in_any_spelling_after_an_older_version_has_indexed_it() {
         }
     }
 }
+
+#[test]
+fn a_word_of_one_or_two_letters_is_found_anywhere_before_and_after_indexing() {
+    let (mut engines, api, _) = engines();
+    let sent = ["zq first", "in azqa word", "last zq", "none"]
+        .map(|text| engines.send(&api, "bob/web", text));
+    for is_indexed in [false, true] {
+        if is_indexed {
+            engines.doze(3_600_000);
+        }
+        let indexed = engines.count(0, "SELECT count(*) FROM sent_text_found_docsize");
+        assert_eq!(indexed > 0, is_indexed);
+        for (query, expected) in [
+            ("ZQ", &sent[..3]),
+            ("q z", &sent[..3]),
+            ("zq la", &sent[2..3]),
+            ("qz", &[]),
+            ("\"", &[]),
+        ] {
+            let result = search(&mut engines, json!({"query": query}));
+            let mut hits = ids(&result["hits"]);
+            let mut expected = expected.to_vec();
+            hits.sort();
+            expected.sort();
+            assert_eq!(hits, expected, "{query}, indexed: {is_indexed}");
+        }
+    }
+}

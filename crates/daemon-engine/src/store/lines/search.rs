@@ -17,6 +17,7 @@ use super::{ChatMessageRow, ChatTable, read};
 use crate::store::channels;
 use crate::store::columns::{ColumnResult, to_db_integer};
 use crate::store::rooms::RoomKey;
+use crate::store::trigrams::{quote_phrase, short_word_query};
 
 /// Returns a folded text in its indexed form.
 pub(super) fn to_index_form(fold: &str) -> String {
@@ -50,11 +51,6 @@ impl ChatSearchTerms {
     fn longest(&self) -> &str {
         self.0.iter().max_by_key(|term| term.chars().count()).map_or("", String::as_str)
     }
-}
-
-/// Quotes a text as a literal phrase for the index.
-fn quote_phrase(text: &str) -> String {
-    format!("\"{}\"", text.replace('"', "\"\""))
 }
 
 /// The limits of one scan.
@@ -107,12 +103,14 @@ pub(crate) fn find(
         (Some(unscanned_below_seq), Some(index_query)) => {
             search_state.query_index(&index_query, unscanned_below_seq)?
         }
-        (Some(unscanned_below_seq), None) => match search_state.trigram_prefix_query()? {
-            Some(trigrams) if trigrams.is_empty() => false,
-            Some(trigrams) => search_state.query_index(&trigrams, unscanned_below_seq)?,
-            // Too many trigrams start with the term, so it is common enough to scan for.
-            None => search_state.scan(unscanned_below_seq, u32::MAX)?.is_some(),
-        },
+        (Some(unscanned_below_seq), None) => {
+            match short_word_query(view, table.name(), terms.longest())? {
+                Some(trigrams) if trigrams.is_empty() => false,
+                Some(trigrams) => search_state.query_index(&trigrams, unscanned_below_seq)?,
+                // Too many trigrams start with the term, so it is common enough to scan for.
+                None => search_state.scan(unscanned_below_seq, u32::MAX)?.is_some(),
+            }
+        }
     };
     Ok((search_state.found, is_incomplete))
 }
@@ -206,26 +204,6 @@ impl ChatSearchState<'_> {
         )?;
         Ok(!scanned_all)
     }
-
-    /// Builds a query for every trigram that starts with the longest term, which is shorter than a
-    /// trigram. Returns `None` if there are too many.
-    fn trigram_prefix_query(&self) -> Result<Option<String>, StoreError> {
-        let mut trigrams = Vec::new();
-        self.view.for_each_row(
-            &format!(
-                "SELECT term FROM {}_terms WHERE term >= ?1 AND term < ?1 || char(1114111) LIMIT \
-                 ?2",
-                self.table.name()
-            ),
-            params![self.terms.longest(), MOST_TRIGRAMS + 1],
-            |row| {
-                trigrams.push(quote_phrase(&row.get::<_, String>(0)?));
-                Ok(true)
-            },
-        )?;
-        let is_within_limit = trigrams.len() <= MOST_TRIGRAMS as usize;
-        Ok(is_within_limit.then(|| trigrams.join(" OR ")))
-    }
 }
 
 /// Whether scanning a room costs more than querying the index.
@@ -251,8 +229,6 @@ const SEQ: usize = 1;
 pub(super) const FOLD: usize = 24;
 /// The number of recent messages scanned for a short term before the index is queried.
 const RECENT: u32 = 2_000;
-/// The maximum number of trigrams in one index query.
-const MOST_TRIGRAMS: u32 = 400;
 /// The number of characters in an index entry.
 const TRIGRAM: usize = 3;
 /// The maximum number of messages in a room that is scanned in full.

@@ -10,6 +10,7 @@ pub(super) const SCHEMA_14: SchemaMigration = SchemaMigration {
         MigrationStep::Column { table: "sent", name: "conversation", decl: "TEXT" },
         MigrationStep::Create(MAIL_WITH_FILES),
         MigrationStep::Create(SHORT_IDS),
+        MigrationStep::Create(ORDER_AND_SHORT_WORDS),
         MigrationStep::Create(FROM_SCHEMA_13),
     ],
 };
@@ -28,6 +29,13 @@ CREATE INDEX IF NOT EXISTS sent_short_id ON sent(substr(id, -4));
 CREATE INDEX IF NOT EXISTS tasks_short_id ON tasks(substr(id, -4));
 CREATE INDEX IF NOT EXISTS lines_short_id ON lines(substr(id, -4));
 CREATE INDEX IF NOT EXISTS copied_lines_short_id ON copied_lines(substr(id, -4));
+";
+
+/// Lists a mailbox in the order of writing, and finds the trigrams that start with a word of one or two letters.
+const ORDER_AND_SHORT_WORDS: &str = "
+CREATE INDEX IF NOT EXISTS inbox_written ON inbox(session_id, ts);
+CREATE VIRTUAL TABLE IF NOT EXISTS inbox_terms USING fts5vocab('inbox_found', 'row');
+CREATE VIRTUAL TABLE IF NOT EXISTS sent_text_terms USING fts5vocab('sent_text_found', 'row');
 ";
 
 /// Converts the held calls, confirms the known devices, empties the guard's tables and columns, and sets the mark for

@@ -72,7 +72,16 @@ impl RequestReview {
                 let result = responses.remove(FIELD).unwrap_or_default();
                 match form {
                     Some(form) => form.submit(link, &result).await,
-                    None => Err(ignored("the form is no longer open")),
+                    // This process has replaced the one that opened the form.
+                    None => {
+                        Err(match form::PageAnswer::decode(&result).and_then(|page| page.text) {
+                            Some(text) => format!(
+                                "Not sent, because the form is no longer open. You wrote: {}",
+                                terminal_safe(&text)
+                            ),
+                            None => ignored("the form is no longer open"),
+                        })
+                    }
                 }
             }
             None if shows_forms(meta) => {

@@ -1,8 +1,10 @@
 """Ada's `why` leads Bob to the conversation that did the work, and she gets only what he has seen and sent."""
 
 import json
+import os
 import re
 import shutil
+import signal
 
 import pytest
 
@@ -162,6 +164,32 @@ def test_without_a_record_of_its_window_a_conversation_goes_to_no_provider_unask
     assert not desk.agent.model.has_request()
 
 
+@pytest.mark.parametrize(
+    "event", ["restart", *(pytest.param(event, marks=pytest.mark.long) for event in ("stop", "kill"))]
+)
+def test_an_answer_in_the_form_outlives_the_daemon(lab, event):
+    desk = Desk(lab, ClaudeCode, form=True)
+    ada, bob = PersonsTerminal(lab.alice), PersonsTerminal(lab.bob)
+    ada.start("messaging ask bob 'Which port?'")
+    assert desk.window.shows("alice asks you"), desk.window.screen
+    choose(desk.window, "Write an answer")
+    assert desk.window.shows("Only this text is sent"), desk.window.screen
+    desk.window.keys("-l", "BOBS-WORDS")
+    assert desk.window.shows("BOBS-WORDS"), desk.window.screen
+
+    if event == "kill":
+        os.kill(lab.bob.cli("status")["status"]["pid"], signal.SIGKILL)
+    else:
+        lab.bob.cli("daemon", event, "--yes")
+    assert until(lambda: desk.window.keys("Enter") or desk.window.shows("offers your text again", 2))
+    assert until(lambda: lab.bob.run("daemon", "start").returncode == 0)
+
+    bob.start("messaging answer")
+    assert bob.shows("BOBS-WORDS"), bob.screen
+    press(bob, "[s]", "s")
+    assert until(lambda: "BOBS-WORDS" in ada.screen + lab.alice.run("inbox", "--all").stdout), ada.screen
+
+
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_the_form_sends_what_the_person_wrote_and_nothing_else(lab, is_replaced):
     if is_replaced:
@@ -201,3 +229,23 @@ def test_why_runs_no_filter_whatever_its_name(lab, name):
     assert not (lab.bob.home / "ran").exists()
     shell(lab.bob, "git blame a.py")
     assert (lab.bob.home / "ran").exists()
+
+
+def test_why_knows_its_persons_terminal_however_the_command_is_typed(lab):
+    bob = make_change(lab, ClaudeCode).terminal
+    shell(lab.bob, "git config alias.why '!messaging why'; mkdir sub; cp $(command -v timeout) sub/time")
+    for line in (
+        "git why price.py:1",
+        "(cd sub && git why ../price.py:1)",
+        # Like GNU time, this program stays the command's parent.
+        "sub/time --foreground 60 messaging why price.py:1",
+        "messaging why price.py:1 2>&1 | cat",
+        "messaging why price.py:1 </dev/null",
+        "messaging why price.py:1 >out 2>&1; cat out",
+    ):
+        assert "refund test" in bob.run(line)[1], (line, bob.screen)
+    for line in (
+        "messaging why price.py:1 </dev/null >out 2>&1; cat out",
+        "python3 -c 'import os; os.system(\"git why price.py:1\")'",
+    ):
+        assert "no agent has started" in " ".join(bob.run(line)[1].split()), (line, bob.screen)

@@ -18,7 +18,7 @@ pub fn withdrawal_conv(payload: &Value) -> Option<&Value> {
     (conv.get("kind")? == "withdraw").then_some(conv)
 }
 
-/// Returns the envelope id of the copy that a payload closes, or `None` for any other payload.
+/// Returns the id of the message that a payload closes, or `None` for any other payload.
 #[must_use]
 pub fn closed_copy(payload: &Value) -> Option<Ulid> {
     let conv = payload.get("conv").filter(|conv| conv["kind"] == CLOSING_KIND)?;

@@ -77,7 +77,7 @@ pub(crate) fn list(
     Ok(exchanges)
 }
 
-/// Lists the exchanges that others have opened.
+/// Lists the exchanges that others have opened, in the order of writing.
 pub(crate) fn received(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
@@ -92,6 +92,8 @@ pub(crate) fn received(
             exchanges.push(request.exchange);
         }
     }
+    // An id has the time of writing, and a renewed message keeps its id.
+    exchanges.sort_by_key(|exchange| exchange.id.time());
     Ok(exchanges)
 }
 

@@ -106,7 +106,7 @@ pub(crate) fn expire(
     chats::expire(engine, cx)
 }
 
-/// Rejects the mail that waited for approval on a removed device, where nobody can allow it now.
+/// Rejects the mail that a removed device has not confirmed, allowed or answered, so that its sender stops waiting.
 pub(crate) fn on_device_removed(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -118,10 +118,8 @@ pub(crate) fn on_device_removed(
     }
 
     let code = engine.realm.unknown_device_code();
-    for id in sent::held_by(cx.tx, device)? {
-        if !sent::was_approved(cx.tx, &id)? {
-            advance(engine, cx, &id, Stage::Rejected, Some(code))?;
-        }
+    for id in sent::waiting_on(cx.tx, device, cx.wall())? {
+        advance(engine, cx, &id, Stage::Rejected, Some(code))?;
     }
     Ok(())
 }

@@ -17,12 +17,13 @@ use crate::access::reading::ReadingItem;
 use crate::access::{self, Permit};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::people::chats::closing;
 use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
-/// Returns one page of the inbox, newest first.
+/// Returns one page of the inbox, newest first: by the time of writing in a person's mailbox, and else by arrival.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -36,6 +37,9 @@ pub(super) fn list(
     let mut rows = match &params.id_suffix {
         Some(suffix) => {
             inbox::with_id_suffix(cx.tx, session, &suffix.as_str().to_ascii_uppercase(), limit + 1)?
+        }
+        None if call.session()?.is_cli() => {
+            inbox::page_by_writing(cx.tx, session, params.unread_only, before_cursor, limit + 1)?
         }
         None => inbox::page(cx.tx, session, params.unread_only, before_cursor, limit + 1)?,
     };
@@ -111,6 +115,9 @@ pub(super) fn ack(
         let row = load_session_item(cx.tx, session, &row.id)?.unwrap_or(row);
         if receipts::advance_item_stage(engine, cx, session, &row, stage)? {
             acked_items.push(row.id);
+            if stage == ReceiptStage::Read {
+                closing::close_own_copies(engine, cx, &row)?;
+            }
         }
     }
     Ok(HandlerResponse::Now(Acked { acked: acked_items }))

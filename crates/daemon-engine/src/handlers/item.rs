@@ -13,6 +13,7 @@ use crate::access::reading::ReadingItem;
 use crate::agents::tasks::view;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::people::chats::closing;
 use crate::store::mail_copies;
 use crate::store::{exchanges, held_sends, sent_text};
 use crate::transport::{outbox, receipts};
@@ -30,7 +31,9 @@ pub(super) fn read(
     if let Some(row) = inbox::load_session_item(cx.tx, session, &params.id)? {
         let permit = access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
         let message = inbox::message(cx.tx, &permit)?;
-        receipts::advance_item_stage(engine, cx, session, &row, ReceiptStage::Read)?;
+        if receipts::advance_item_stage(engine, cx, session, &row, ReceiptStage::Read)? {
+            closing::close_own_copies(engine, cx, &row)?;
+        }
 
         return Ok(HandlerResponse::Now(ItemRead::Received {
             item: InboxItem { stage: InboxStage::Read, ..views::to_inbox_item(&permit) },

@@ -30,7 +30,7 @@ use crate::store::{
 };
 use crate::turn::ctx::{CallError, TurnContext};
 
-/// Lists what awaits the person's answer: held messages and tasks (oldest first), then contact
+/// Lists what awaits the person's answer: held messages and tasks (in the order of writing), then contact
 /// requests, then suggestions.
 pub(super) fn list(
     engine: &mut DaemonEngine,
@@ -63,6 +63,8 @@ pub(super) fn list(
             }
         }
     }
+    // An id has the time of writing, and a renewed message keeps its id.
+    requests.sort_by_key(|request| request.id().time());
     let own = engine.active_member()?.me;
     for held in held_sends::waiting(cx.tx)? {
         // A draft is listed in place of its question.

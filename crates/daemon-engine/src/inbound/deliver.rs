@@ -110,7 +110,7 @@ fn store_by_kind(
         return Ok(if is_redelivery { Ok(()) } else { Err(Code::InvalidRequest) });
     }
     if let (Payload::Message(_), Some(copy)) = (&opened.payload, closed_copy(&opened.raw)) {
-        return match from_person::close_copy(engine, cx, envelope, &copy)? {
+        return match from_person::on_closing_signal(engine, cx, envelope, &copy, &opened.raw)? {
             Ok(()) => line::send_delivered_receipt(engine, cx, envelope),
             Err(code) => Ok(Err(code)),
         };
@@ -270,6 +270,10 @@ fn receive_mail(
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
 ) -> Result<StorePayloadResult, StoreError> {
+    if from_person::was_read_elsewhere(cx, incoming)? {
+        let receipt = Receipt::of(incoming.envelope.id, ReceiptStage::Read);
+        return receipts::send(engine, cx, &incoming.envelope.from.device, &receipt).map(Ok);
+    }
     let mailbox = from_person::mailbox_for_missing_session(engine, cx, incoming)?;
     let incoming = &IncomingMail { to: mailbox.as_ref().unwrap_or(incoming.to), ..*incoming };
     let id = &incoming.envelope.id;

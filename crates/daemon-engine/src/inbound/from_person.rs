@@ -3,10 +3,12 @@
 
 use messaging_core::code::Code;
 use messaging_core::envelope::Envelope;
-use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::Stage;
+use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
+use serde_json::Value;
 
 use super::deliver::{IncomingMail, StorePayloadResult};
 use super::withhold_held_request;
@@ -100,18 +102,52 @@ pub(super) fn record_arrival(
     Ok(())
 }
 
-/// Marks this device's copy of a message as read and answered, because another device has answered it.
-pub(super) fn close_copy(
+/// Applies the signal that the person has dealt with the message `id` on another device.
+pub(super) fn on_closing_signal(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     envelope: &Envelope,
     id: &Ulid,
+    payload: &Value,
 ) -> Result<StorePayloadResult, StoreError> {
-    let sender = &envelope.from.person;
-    if engine.rules(cx).is_own(sender) || engine.rules(cx).is_blocked(sender)? {
-        return Ok(Err(Code::Refused));
+    let rules = engine.rules(cx);
+    let from = &envelope.from;
+    if !rules.is_own(&from.person) && !rules.is_blocked(&from.person)? {
+        return close_copy(engine, cx, &from.person, id);
     }
 
+    // The person's own device knows only the id that all copies share.
+    let sender = payload["conv"]["from"].as_str().and_then(|name| PersonId::parse(name).ok());
+    let Some(sender) = sender.filter(|_| rules.is_own_device(&from.device)) else {
+        return Ok(Err(Code::Refused));
+    };
+    match mail_copies::find_open_copy(cx.tx, &sender, id)? {
+        Some(copy) => close_copy(engine, cx, &sender, &copy),
+        None => tombstones::put_unknown(cx.tx, id, &sender, cx.now.wall).map(Ok),
+    }
+}
+
+/// Whether mail is a note that the person had read on another device before this copy came.
+pub(super) fn was_read_elsewhere(
+    cx: &TurnContext<'_, '_>,
+    mail: &IncomingMail<'_>,
+) -> Result<bool, StoreError> {
+    let is_note = mail.to.as_str() == mailbox::NAME
+        && mail.reply_to().is_none()
+        && mail.raw["message"]["metadata"][REPLY_EXTENSION]["required"].is_null();
+    match Ulid::parse(mail.payload.message.message_id.as_str()) {
+        Ok(id) if is_note => Ok(tombstones::get(cx.tx, &id, &mail.envelope.from.person)?.is_some()),
+        _ => Ok(false),
+    }
+}
+
+/// Marks this device's copy of a message as read and answered.
+fn close_copy(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    sender: &PersonId,
+    id: &Ulid,
+) -> Result<StorePayloadResult, StoreError> {
     if let Some(request) = held::by_id(cx.tx, id)?.filter(|request| request.person == *sender) {
         if !is_for_mailbox(&request) {
             return Ok(Err(Code::InvalidRequest));

@@ -337,6 +337,32 @@ pub(crate) fn page(
     )
 }
 
+/// Like [`page`], but the last written comes first. A person's mail can arrive weeks after a later message.
+pub(crate) fn page_by_writing(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    unread_only: bool,
+    before: Option<(Ms, &Ulid)>,
+    limit: usize,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let (ts, seq) = match before {
+        Some((at, id)) => {
+            by_id(view, id)?.map_or((at.as_i64(), 0), |item| (item.ts.as_i64(), item.seq))
+        }
+        None => (i64::MAX, 0),
+    };
+    let selection = if unread_only {
+        "inbox_session WHERE stage IN ('delivered', 'handed_to_agent') AND"
+    } else {
+        "inbox_written WHERE"
+    };
+    let sql = format!(
+        "SELECT {COLUMNS} FROM inbox INDEXED BY {selection} session_id = ?1 AND (ts, seq) < (?2, ?3)
+         ORDER BY ts DESC, seq DESC LIMIT ?4"
+    );
+    view.rows(&sql, params![session.0, ts, seq, i64::try_from(limit).unwrap_or(i64::MAX)], read)
+}
+
 /// Returns those of the items that [`page`] lists whose id, or whose task's id, ends with `suffix`.
 pub(crate) fn with_id_suffix(
     view: &StoreReader<'_>,

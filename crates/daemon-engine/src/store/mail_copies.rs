@@ -5,10 +5,11 @@
 //! mail. Clients know only the id of the first copy, and see the state of the copy that has come
 //! furthest. For example, a question counts as read once Bob has read it on either computer.
 
-use messaging_core::ids::{MachineId, Ulid};
+use messaging_core::ids::{MachineId, PersonId, Ulid};
 use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
+use super::columns::ColumnReader;
 use super::sent::{self, COLUMNS, SentRow};
 
 /// Orders copies, furthest first. An answer or a denial decides for all, and a failure only if every copy has failed.
@@ -61,4 +62,21 @@ pub(crate) fn add(tx: &mut StoreTx<'_>, copy: &Ulid, first: &Ulid) -> Result<(),
 pub(crate) fn close(tx: &mut StoreTx<'_>, copy: &Ulid, now: Ms) -> Result<(), StoreError> {
     let sql = "UPDATE sent SET wakes = 0, settled_at = ?2 WHERE id = ?1";
     tx.execute(sql, params![copy.as_str(), now.as_i64()]).map(drop)
+}
+
+/// Whether a message asks for an answer.
+pub(crate) fn asks(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, StoreError> {
+    Ok(view.row("SELECT 1 FROM sent WHERE id = ?1 AND asks", [id.as_str()], |_| Ok(()))?.is_some())
+}
+
+/// Returns the envelope id of this device's copy of a person's message, if that is held or unread.
+pub(crate) fn find_open_copy(
+    view: &StoreReader<'_>,
+    sender: &PersonId,
+    message_id: &Ulid,
+) -> Result<Option<Ulid>, StoreError> {
+    let sql = "SELECT id FROM held WHERE person = ?1 AND payload ->> '$.message.messageId' = ?2
+        UNION ALL SELECT id FROM inbox INDEXED BY inbox_unread
+          WHERE stage <> 'read' AND from_person = ?1 AND message_id = ?2";
+    view.row(sql, [sender.as_str(), message_id.as_str()], |row| ColumnReader::of(row).parse_text())
 }

@@ -171,10 +171,17 @@ pub(crate) fn overdue(
     )
 }
 
-/// Returns the messages that a device has reported as held.
-pub(crate) fn held_by(view: &StoreReader<'_>, device: &MachineId) -> Result<Vec<Ulid>, StoreError> {
-    let sql = "SELECT id FROM sent WHERE settled_at IS NULL AND stage = 'held' AND to_device = ?1";
-    view.rows(sql, [device.as_str()], |row| ColumnReader::of(row).parse_text())
+/// Returns the messages that wait for a device: for its approval, for its answer, or as mail for a person for its receipt.
+pub(crate) fn waiting_on(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+    now: Ms,
+) -> Result<Vec<Ulid>, StoreError> {
+    let sql = "SELECT id FROM sent WHERE settled_at IS NULL AND to_device = ?1
+          AND (stage = 'held' AND NOT was_approved OR id IN (SELECT id FROM renewals))
+        UNION SELECT id FROM sent INDEXED BY sent_exchanges WHERE (asks AND wakes > 0 OR stage = 'held' OR outcome_unread)
+          AND exp > ?2 AND to_device = ?1 AND asks AND wakes > 0 AND task_id IS NULL AND stage <> 'replied'";
+    view.rows(sql, params![device.as_str(), now.as_i64()], |row| ColumnReader::of(row).parse_text())
 }
 
 /// Whether a message to a device is neither delivered nor refused, as far as this device knows.

@@ -174,6 +174,12 @@ impl SentRequest {
             },
             // The reply was deleted.
             (None, None) if message.stage == Stage::Replied => None,
+            // A note was read on one of the person's devices, and waits for approval on one that is off.
+            (None, None)
+                if message.stage == Stage::Read && !mail_copies::asks(cx.tx, &message.id)? =>
+            {
+                None
+            }
             (None, None) => on_its_way(engine, cx.tx, message, None, cx.wall())?,
         };
         Ok(progress.map(ExchangeProgress::state))

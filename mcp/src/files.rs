@@ -47,6 +47,10 @@ pub(crate) async fn await_uploads(
     .await
 }
 
+pub(crate) async fn load(place: Place, file: StoredFile) -> Result<Vec<u8>, LinkError> {
+    run_blocking(move || files::load(&place, &file)).await
+}
+
 /// Saves a message's files in `.messaging-files/ID/`, and returns their paths relative to the
 /// working folder.
 pub(crate) async fn save(

@@ -494,6 +494,10 @@ impl AgentLink for McpDaemonLink {
         files::save(self.place.clone(), &self.options.files, id, parts).await
     }
 
+    async fn load(&self, file: StoredFile) -> Result<Vec<u8>, LinkError> {
+        files::load(self.place.clone(), file).await
+    }
+
     fn has_workers(&self) -> bool {
         self.options.workers
     }

@@ -261,7 +261,7 @@ impl ServerHandler for McpServer {
         let conversation = CONVERSATION.iter().find_map(|name| context.meta.get(*name)?.as_str());
         let refuse = |code, message| {
             let error = ToolError { code, message, step: None, reason: None };
-            Ok(to_call_result(ToolCallResult { result: Err(error), news: None }, None).into())
+            Ok(to_call_result(error.into(), None).into())
         };
         let Some(tools) = self.conversations.tools(conversation).await else {
             return refuse(
@@ -271,6 +271,7 @@ impl ServerHandler for McpServer {
         };
         if approval::file_access_question(&arguments)
             .is_some_and(|question| !self.may_use_files(question))
+            && !(request.name == "messaging_read" && tools.saves_persons_files(&arguments).await)
         {
             let message = "attaching by path and saving files need your person's approval, and \
                            this harness did not ask"
@@ -281,17 +282,13 @@ impl ServerHandler for McpServer {
                 step: Some(FILES_REMEDY),
                 reason: None,
             };
-            return Ok(
-                to_call_result(ToolCallResult { result: Err(error), news: None }, None).into()
-            );
+            return Ok(to_call_result(error.into(), None).into());
         }
 
         if request.name == why_tool::TOOL && self.offers_why() {
             return Ok(match why::call(tools.link(), arguments).await {
                 Ok(text) => CallToolResult::success(vec![ContentBlock::text(text)]),
-                Err(error) => {
-                    to_call_result(ToolCallResult { result: Err(error), news: None }, None)
-                }
+                Err(error) => to_call_result(error.into(), None),
             }
             .into());
         }
@@ -372,8 +369,10 @@ fn to_call_result(answer: ToolCallResult, compact: Option<String>) -> CallToolRe
                 members.insert("news".into(), news);
             }
             let text = ContentBlock::text(compact.unwrap_or_else(|| json::print(&value)));
-            let mut result =
-                CallToolResult::success(std::iter::once(text).chain(news_block).collect());
+            let pictures = answer.pictures.into_iter();
+            let pictures = pictures.map(|one| ContentBlock::image(one.base64, one.media_type));
+            let content = std::iter::once(text).chain(pictures).chain(news_block);
+            let mut result = CallToolResult::success(content.collect());
             result.structured_content = Some(value);
             result
         }
@@ -394,6 +393,7 @@ mod tests {
         let answer = ToolCallResult {
             result: Ok(object!({ "hits": [], "more": false })),
             news: Some(UnseenItemCounts { unread: 2, tasks: 1 }),
+            pictures: Vec::new(),
         };
         let result = object!(to_call_result(answer, None));
         assert_eq!(result["structuredContent"]["news"], object!({ "unread": 2, "tasks": 1 }));
@@ -406,8 +406,7 @@ mod tests {
     fn an_error_is_text_alone() {
         let error =
             ToolError { code: Code::Forbidden, message: "no".into(), step: None, reason: None };
-        let result =
-            object!(to_call_result(ToolCallResult { result: Err(error), news: None }, None));
+        let result = object!(to_call_result(error.into(), None));
         assert_eq!(result["isError"], true);
         assert!(result.get("structuredContent").is_none());
         let text = result["content"][0]["text"].as_str().unwrap();

@@ -77,8 +77,8 @@ pub(crate) async fn finish_uploads<T>(
             };
             if let Some(why) = upload_future.await.map_err(sent_without_file_error)? {
                 context.print_note(&format!(
-                    "The upload is waiting, because {why}. The daemon has a copy, and finishes it \
-                     when it can."
+                    "The file is still on its way, because {why}. The daemon has a copy, and \
+                     finishes the upload when it can."
                 ));
             }
         }

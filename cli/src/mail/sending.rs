@@ -521,6 +521,9 @@ impl MessageArgs {
         let head = reported_name(context, &link, &self.to, &to).await;
         let report =
             report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
+        if let Some(note) = sent.describe_not_woken() {
+            return Ok(report.with_note(note));
+        }
         Ok(match stranger_email(&link, &sent.conversation).await {
             Some(email) => report.with_note(format!(
                 "{email} is not a contact, so the message will probably be refused.\n\

@@ -139,6 +139,16 @@ pub fn await_uploads(
     Ok(None)
 }
 
+/// Fetches a small file into memory. Errors: as [`fetch`].
+pub fn load(place: &Place, file: &StoredFile) -> Result<Vec<u8>, Error> {
+    let mut bytes = Vec::new();
+    let append = |piece: &[u8]| {
+        bytes.extend_from_slice(piece);
+        Ok(())
+    };
+    fetch(place, file, 0, append, &mut |_| {}).map(|()| bytes)
+}
+
 /// Fetches a file's plaintext starting at segment `from`, and passes it to `write` in pieces. The
 /// caller must check the whole file's hash.
 ///

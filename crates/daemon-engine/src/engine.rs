@@ -354,8 +354,7 @@ impl DaemonEngine {
                 Ok(())
             }
             DaemonInput::FileKept(id, size) => {
-                self.kept_files.add(vec![(id, size)]);
-                Ok(())
+                crate::people::kept_files::on_file_kept(&mut self.kept_files, cx, (id, size))
             }
             DaemonInput::Woke => {
                 cx.log(LogEvent::DaemonWoke {});

@@ -24,6 +24,7 @@ mod device;
 mod directory;
 mod dispatch;
 mod events;
+mod files;
 mod grant;
 mod group;
 mod held;

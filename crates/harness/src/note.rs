@@ -216,8 +216,10 @@ pub(crate) fn with_bodies(
                 }
             }
             NewsEntry::Task { .. } => note.tasks += 1,
-            NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } | NewsEntry::Line { .. } => {
-            }
+            NewsEntry::Undelivered { .. }
+            | NewsEntry::Reviewed { .. }
+            | NewsEntry::Files { .. }
+            | NewsEntry::Line { .. } => {}
         }
     }
 

@@ -248,6 +248,7 @@ mod tests {
                 "outbox.status",
                 "contacts.find",
                 "file.route",
+                "file.await",
                 "conv.line",
                 "caller.check",
                 "news.list",

@@ -162,6 +162,7 @@ fn example(method: Method) -> Value {
         }
         MailExport => json!({"with": "bob", "since": 1, "cursor": "c", "limit": 200}),
         InboxGet => json!({"key": key, "id": ULID, "message": true}),
+        FileAwait => json!({"key": key, "id": ULID, "notify": true}),
         InboxAck => json!({"key": key, "ids": [ULID], "stage": "handed_to_agent"}),
         ItemRead => json!({"key": key, "id": ULID}),
         ConvRead => {

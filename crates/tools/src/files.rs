@@ -4,17 +4,18 @@
 use messaging_core::b64;
 use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{Reference, Ulid};
 use messaging_core::limits::PARTS_PER_MESSAGE;
 use messaging_core::peer_text::FenceKind;
 use messaging_core::random::Random;
 use messaging_ipc::call;
 use messaging_ipc::methods::conv::OneLine;
 use messaging_ipc::methods::inbox::GetItem;
-use messaging_ipc::methods::msg::FileRoute;
+use messaging_ipc::methods::msg::{AwaitFiles, FileRoute};
 use messaging_ipc::methods::task::Get;
 use messaging_ipc::scalars::{List, Room, Target};
 use messaging_ipc::shapes::{A2aObject, Part, TaskRole};
+use serde_json::Value;
 
 use crate::address::ResolvedToolAddress;
 use crate::arguments::{ToolFileArg, ToolFileEncoding};
@@ -22,6 +23,10 @@ use crate::error::ToolError;
 use crate::link::{AgentLink, ToolAttachment, ToolSession};
 use crate::results::{Notes, SavedFilesOutput};
 use crate::{AgentTools, notes};
+
+/// How long a call waits for a file that the daemon is downloading.
+const DOWNLOAD_WAIT_MS: u64 = 10_000;
+const DOWNLOAD_POLL_MS: u64 = 100;
 
 type ToolMessageParts = List<Part, 1, PARTS_PER_MESSAGE>;
 
@@ -90,7 +95,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                     sent,
                     pending_uploads.map(|why| {
                         format!(
-                            "The upload continues in the background: {why}. Do not send it again."
+                            "The file is still on its way, because {why}. Do not send it again."
                         )
                     }),
                 ))
@@ -114,9 +119,16 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
     ) -> Result<SavedFilesOutput, ToolError> {
         let (parts, from) = self.fetch_item_parts(session, id).await?;
         let has_stored_file = parts.parts().any(|(_, part)| StoredFile::of_part(part).is_some());
+        if has_stored_file && self.are_files_late(session, id).await {
+            return Ok(SavedFilesOutput {
+                id,
+                paths: Vec::new(),
+                notes: Notes::one(notes::FILES_LATE),
+            });
+        }
         let paths = match self.link().save(id, parts).await {
             Err(error) if has_stored_file && error.code == Code::NotFound => {
-                let step = "ask the sender to send it again, unless their upload is still waiting.";
+                let step = "try again later. If the file does not come, ask its sender for it.";
                 return Err(ToolError { step: Some(step), ..error.into() });
             }
             saved => saved?,
@@ -124,6 +136,38 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         let paths: Vec<String> =
             paths.iter().map(|path| self.fence_text(path, &from, FenceKind::Name)).collect();
         Ok(SavedFilesOutput { id, paths, notes: Notes::one(notes::SAVED_FILES) })
+    }
+
+    /// Waits a short while for the daemon to download an item's files. Returns true if they are
+    /// still on their way, and then the agent is told when they have come.
+    pub(crate) async fn are_files_late(&self, session: &ToolSession, id: Ulid) -> bool {
+        let deadline = self.link().now() + DOWNLOAD_WAIT_MS;
+        loop {
+            let notify = self.link().now() >= deadline;
+            let params = AwaitFiles { key: session.key.clone(), id, notify };
+            let state = self.call_daemon::<call::FileAwait>(&params).await;
+            let is_arriving = state.is_ok_and(|state| state.arriving);
+            if !is_arriving || notify {
+                return is_arriving;
+            }
+            self.link().quiet(self.link().now() + DOWNLOAD_POLL_MS).await;
+        }
+    }
+
+    /// Whether a call only saves the files of a message that the agent's person typed. By sending them, they have allowed that.
+    pub async fn saves_persons_files(&self, arguments: &Value) -> bool {
+        let is_typed = async {
+            let session = self.link().session().await.ok()?;
+            let reference = Reference::parse(arguments["id"].as_str()?)?;
+            // `last` could mean another message by the time of the call.
+            if reference == Reference::Last {
+                return None;
+            }
+            let id = self.resolve("id", reference, &session.key, true).await.ok()?;
+            let params = GetItem { key: session.key, id, message: true };
+            self.call_daemon::<call::InboxGet>(&params).await.ok()?.message?.typed_in()
+        };
+        is_typed.await.is_some()
     }
 
     /// Returns an item's parts and their author. For a task, the executor gets the request's parts

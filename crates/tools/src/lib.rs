@@ -30,6 +30,7 @@ mod notes;
 mod output_budget;
 mod parts;
 mod people;
+mod pictures;
 mod placeholders;
 mod read;
 mod read_task;
@@ -61,11 +62,12 @@ use crate::guard::{GUARDED, GuardedAgentLink};
 use crate::link::{AgentLink, ToolSession};
 use crate::news::UnreportedNews;
 use crate::read::MessageReadProgress;
-use crate::results::to_json;
+use crate::results::{ItemOutput, ReadOutput, to_json};
 
 pub use error::{ToolError, remedy};
 pub use news::UnseenItemCounts;
 pub use notes::{UNTRUSTED_SENTENCE, instructions};
+pub use pictures::ToolPicture;
 
 /// The default size limit of an answer's text, in bytes.
 pub const ANSWER_BYTES: usize = 24 * 1_024;
@@ -93,6 +95,14 @@ pub struct ToolCallResult {
     pub result: Result<Value, ToolError>,
     /// Counts of the items that arrived or changed since they were last reported, if there are any.
     pub news: Option<UnseenItemCounts>,
+    /// The pictures that go with the result.
+    pub pictures: Vec<ToolPicture>,
+}
+
+impl From<ToolError> for ToolCallResult {
+    fn from(error: ToolError) -> Self {
+        Self { result: Err(error), news: None, pictures: Vec::new() }
+    }
 }
 
 /// The state kept between calls.
@@ -161,14 +171,15 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             schema::TOOLS.into_iter().chain(worker_tools).find(|known| known.name == tool)?;
         let session = match self.link.session().await {
             Ok(session) => session,
-            Err(error) => return Some(ToolCallResult { result: Err(error.into()), news: None }),
+            Err(error) => return Some(ToolError::from(error).into()),
         };
+        let mut pictures = Vec::new();
         let result = match definition.unknown_argument(&arguments) {
             Some(name) => Err(ToolError::invalid_field(name, "this tool has no such argument")),
-            None => self.dispatch(&definition, arguments, call, &session).await,
+            None => self.dispatch(&definition, arguments, call, &session, &mut pictures).await,
         };
         let news = if self.is_guarded { None } else { self.take_news(&session).await };
-        Some(ToolCallResult { result, news })
+        Some(ToolCallResult { result, news, pictures })
     }
 
     /// Like [`call`](Self::call), in a guarded turn that `sender` started. The call sees only that
@@ -203,6 +214,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
         mut arguments: Value,
         call: &Value,
         session: &ToolSession,
+        pictures: &mut Vec<ToolPicture>,
     ) -> Result<Value, ToolError> {
         json::check(&arguments).map_err(|_| {
             ToolError::new(
@@ -232,7 +244,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             }
             "messaging_note" => self.note(session, decode(tool, &arguments)?).await.map(to_json),
             "messaging_inbox" => self.inbox(session, decode(tool, &arguments)?).await.map(to_json),
-            "messaging_read" => self.read(session, decode(tool, &arguments)?).await.map(to_json),
+            "messaging_read" => {
+                let mut output = self.read(session, decode(tool, &arguments)?).await?;
+                if let ReadOutput::Item(ItemOutput::Message(message)) = &mut output {
+                    pictures.append(&mut message.pictures);
+                }
+                Ok(to_json(output))
+            }
             "messaging_search" if self.is_guarded => {
                 Err(ToolError::new(Code::GuardedTurn, GUARDED))
             }

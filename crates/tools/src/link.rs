@@ -171,6 +171,13 @@ pub trait AgentLink: Send + Sync {
         async { Err(LinkError::new(Code::Forbidden, "this client does not save files")) }
     }
 
+    /// Returns the content of a stored file. By default this is refused.
+    ///
+    /// Errors: why it could not be fetched.
+    fn load(&self, _file: StoredFile) -> impl Future<Output = Result<Vec<u8>, LinkError>> + Send {
+        async { Err(LinkError::new(Code::Forbidden, "this client does not fetch files")) }
+    }
+
     /// Whether the agent has the worker tools. False by default.
     fn has_workers(&self) -> bool {
         false

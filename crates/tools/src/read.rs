@@ -208,6 +208,13 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             header.item.notes.extend(message.is_persons_answer().then_some(notes::BY_PERSON));
         }
 
+        let mut pictures = Vec::new();
+        if item.consent == Some(ConsentClass::Own) && start == PartReadPosition::default() {
+            let note;
+            (pictures, note) = self.load_pictures(session, item.id, &message).await;
+            header.item.notes.extend(note);
+        }
+
         let mut output_budget = OutputBudget::new(self.max_answer_bytes());
         output_budget.reserve(&header);
         let section = AuthoredParts {
@@ -255,6 +262,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
 
         let output = MessageOutput {
             header,
+            pictures,
             parts: page.shown.into_iter().flat_map(|(_, parts)| parts).collect(),
             truncated: page.next.is_some(),
             cursor: page.next.map(PartReadPosition::cursor),

@@ -19,8 +19,18 @@ const RETRY: Backoff = Backoff::new(500, 3_600_000);
 /// By how much a file outlives a message at the relay. A younger upload lasts for a resent message too.
 const RELAY_GRACE: Duration = Duration::from_secs(3_600);
 
+/// Where the bytes of a wanted file are.
+enum FileSource {
+    /// It was sent from this device, or is kept already.
+    Disk(std::fs::File),
+    Relay {
+        last_segment: Vec<u8>,
+    },
+}
+
 impl FileTransferState {
     /// Downloads the wanted files, one at a time. A file that fails waits twice as long each time.
+    /// One that the relay lacks waits only a little longer, so that it comes soon after a slow upload.
     pub(super) async fn download_wanted_files(self: Arc<Self>) {
         let mut wanted = self.wanted.subscribe();
         let mut access = self.relay.access.clone();
@@ -43,32 +53,56 @@ impl FileTransferState {
                 _ = wanted.changed() => {}
                 Ok(()) = access.changed() => schedule.clear(),
                 () = sleep_until(at) => {
-                    self.keep_and_report(file).await;
+                    let next_pause_ms = match self.find_source(file).await {
+                        Some(source) => {
+                            self.keep_and_report(file, source).await;
+                            RETRY.after(pause_ms)
+                        }
+                        None => RETRY.after(pause_ms).min(pause_ms + pause_ms / 8),
+                    };
                     let retry_at = Instant::now() + Duration::from_millis(pause_ms);
-                    schedule.insert(file, (retry_at, RETRY.after(pause_ms)));
+                    schedule.insert(file, (retry_at, next_pause_ms));
                 }
             }
         }
     }
 
-    async fn keep_and_report(self: &Arc<Self>, file: FileToKeep) -> Option<()> {
+    /// Returns `None` unless this device or the relay has the whole file. Asking for its end first
+    /// spares each try a download of the part that the sender has uploaded so far.
+    async fn find_source(&self, FileToKeep { id, size, .. }: FileToKeep) -> Option<FileSource> {
+        let own_file = self.kept.open(id).or_else(|| self.spool.open(id));
+        if let Some(file) = own_file.or_else(|| self.kept.open_upload(id)) {
+            return Some(FileSource::Disk(file));
+        }
+        let layout = Layout(size);
+        let last_segment = self.relay.get(id, layout, layout.segments() - 1).await.ok()?;
+        Some(FileSource::Relay { last_segment })
+    }
+
+    async fn keep_and_report(self: &Arc<Self>, file: FileToKeep, source: FileSource) -> Option<()> {
         if self.kept.open(file.id).is_none() {
-            self.keep(file).await?;
+            self.keep(file, source).await?;
         }
         // Another message may have described the same id, so the disk has the true size.
         let Layout(size) = Layout::of_sealed(self.kept.open(file.id)?.metadata().ok()?.len());
         self.inbox.upgrade()?.put(DaemonInput::FileKept(file.id, size)).await.ok()
     }
 
-    /// Checks and stores a file, which is read from this device if it was sent here.
-    async fn keep(self: &Arc<Self>, FileToKeep { id, key, size }: FileToKeep) -> Option<()> {
+    /// Checks and stores a file.
+    async fn keep(
+        self: &Arc<Self>,
+        FileToKeep { id, key, size }: FileToKeep,
+        mut source: FileSource,
+    ) -> Option<()> {
         let layout = Layout(size);
-        let own_file = self.spool.open(id).or_else(|| self.kept.open_upload(id));
         let mut kept = self.kept.create(id, size).ok()?;
         for segment in 0..layout.segments() {
-            let mut bytes = match &own_file {
-                Some(file) => spool::read_segment(file, layout, segment).ok()?,
-                None => self.relay.get(id, layout, segment).await.ok()?,
+            let mut bytes = match &mut source {
+                FileSource::Disk(file) => spool::read_segment(file, layout, segment).ok()?,
+                FileSource::Relay { last_segment } if segment + 1 == layout.segments() => {
+                    std::mem::take(last_segment)
+                }
+                FileSource::Relay { .. } => self.relay.get(id, layout, segment).await.ok()?,
             };
             if bytes.len() != layout.sealed_length(segment) {
                 return None;

@@ -223,12 +223,9 @@ impl FileSocketConnection<'_> {
             match fetch_error {
                 RelayFileError::Final(error) => return Err(error),
                 RelayFileError::Unknown if failing_duration >= UNKNOWN_FILE_TIMEOUT => {
-                    let message = "the file is not available: it is not uploaded yet, has expired after 7 days, or the relay has lost it";
-                    return Err(Error::new(
-                        Code::NotFound,
-                        message,
-                        "ask the sender to send it again, unless their upload is still waiting.",
-                    ));
+                    let message = "the file is not at the relay: it is still on its way from the sender, has expired after 7 days, or was lost";
+                    let next = "try again later. If it does not come, ask the sender for it.";
+                    return Err(Error::new(Code::NotFound, message, next));
                 }
                 RelayFileError::Unknown => {}
                 RelayFileError::Later(why) if failing_duration >= STALL_TIMEOUT => {

@@ -84,7 +84,7 @@ impl ConfirmationDialogs {
     ) -> Option<ToolCallResult> {
         let Ok(ConfirmArgs { to, text }) = ConfirmArgs::deserialize(&call.arguments) else {
             let error = ToolError::invalid_field("to", "needed with text, also in a reply");
-            return Some(ToolCallResult { result: Err(error), news: None });
+            return Some(error.into());
         };
         let offered = self.0.take(|held| {
             held.call.arguments["text"] == text

@@ -155,16 +155,14 @@ pub(crate) fn list(
         entries.retain(|entry| match entry {
             NewsEntry::Item { item, .. } => engine.is_this_device(&item.from.device),
             NewsEntry::Line { .. } => false,
-            NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } => {
-                true
-            }
+            _ => true,
         });
     }
     entries.sort_by_key(|entry| match entry {
         NewsEntry::Item { from_terminal: true, .. } => 0,
         NewsEntry::Item { item, .. } if item.steer_key.is_some() => 0,
         NewsEntry::Task { .. } | NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } => 1,
-        NewsEntry::Item { .. } => 2,
+        NewsEntry::Item { .. } | NewsEntry::Files { .. } => 2,
         NewsEntry::Line { .. } => 3,
     });
     entries.truncate(limit);
@@ -281,6 +279,9 @@ fn entry_from_row(
                 HeldOutcome::Discarded | HeldOutcome::Expired => None,
             };
             Ok(Some(NewsEntry::Reviewed { id: held.id, to: held.summary.to, outcome, text }))
+        }
+        NewsRowKind::Files => {
+            Ok(engine.kept_files.has_arrived(&row.id).then_some(NewsEntry::Files { id: row.id }))
         }
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };

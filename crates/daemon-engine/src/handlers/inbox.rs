@@ -74,7 +74,8 @@ pub(super) fn get(
     if params.message {
         record_fetch(engine, cx, &params.id)?;
     }
-    Ok(HandlerResponse::Now(InboxEntry { item, message }))
+    let files_arriving = engine.kept_files.is_arriving(&params.id, cx.wall());
+    Ok(HandlerResponse::Now(InboxEntry { item, message, files_arriving }))
 }
 
 /// Makes it too late to withdraw an item. On a full disk that is noted in memory, so that it can still be read.

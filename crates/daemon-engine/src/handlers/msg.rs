@@ -25,7 +25,7 @@ use messaging_ipc::shapes::{DelegationSummary, Expect, TaskOrMessage};
 use messaging_store::StoreError;
 use serde::Deserialize as _;
 
-use super::{HandlerResult, IpcCallContext, invalid_field_error};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::judge::judge_for_person;
 use crate::access::outgoing::{GUEST_STAYS_LOCAL, MailPurpose};
 use crate::agents::addresses::{self, KnownSession, ResolvedAddress};
@@ -50,6 +50,7 @@ use reply_target::RepliedToMessage;
 pub(super) use check::check;
 pub(super) use file_route::route_files;
 pub(super) use line::check_size;
+pub(super) use mail::send as send_mail;
 
 /// Sends one message.
 pub(super) fn send(
@@ -62,7 +63,12 @@ pub(super) fn send(
 
     let room = match params.to.clone() {
         Target::Agent(address) => {
-            return mail::send(engine, cx, call, &address, params);
+            let (result, awaits_judge) = mail::send(engine, cx, call, &address, params)?;
+            if awaits_judge && call.released.is_none() {
+                engine.judging.senders.add(call.reply.clone(), result, cx.mono());
+                return Ok(HandlerResponse::Later);
+            }
+            return Ok(HandlerResponse::Now(result));
         }
         Target::Person(person) => Room::Dm(person),
         Target::Channel(name) => Room::Channel(name),

@@ -1,12 +1,15 @@
 //! `person.*`: sends the person's chat messages, and records whether they have a window open.
 //! Spec: §8.2 "Chats", §6.8
 
+mod to_agent;
+
 use messaging_ipc::methods::conv::{LineSent, PersonSend};
 use messaging_ipc::methods::daemon::Attached;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{Done, Part};
 use serde_json::json;
 
+use self::to_agent::AgentsNote;
 use super::idempotency::IdempotentCall;
 use super::msg::check_size;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
@@ -51,14 +54,20 @@ pub(super) fn send(
     if let Some(first) = idempotent_call.stored_result(cx)? {
         return Ok(HandlerResponse::Now(first));
     }
+    let answered = AgentsNote::answered_by(engine, cx, &draft, params.thread)?;
     let id = cx.ulid();
     let row = chats::write(engine, cx, id, &draft)?;
     let own_dm_room = engine.own_device_and_person().map(|(_, person)| Room::Dm(person));
     if own_dm_room.as_ref() == Some(&params.conversation) {
         causal_budget::reset_for_all_agents(cx)?;
     }
+    if let Some(note) = answered {
+        note.send_reply(engine, cx, call, &row)?;
+    }
+
+    let not_woken = to_agent::addressed_in_channel(engine, cx, &draft, params.thread)?;
     let conversation = params.conversation.clone();
-    let result = LineSent { id: row.id, conversation, seq: row.seq, at: row.at };
+    let result = LineSent { id: row.id, conversation, seq: row.seq, at: row.at, not_woken };
     idempotent_call.store_result(cx, &result)?;
     Ok(HandlerResponse::Now(result))
 }

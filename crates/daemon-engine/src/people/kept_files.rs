@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use messaging_core::consent::{EffectiveChat, Relation};
 use messaging_core::file::FileId;
-use messaging_core::ids::PersonId;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::time::{Mono, Ms, Now};
 use messaging_ipc::shapes::FileExpiry;
@@ -19,6 +19,7 @@ use crate::access::permissions::relation_and_policy;
 use crate::engine::DaemonEngine;
 use crate::people::notices::{self, NewAlert};
 use crate::store::lines::ChatMessageRow;
+use crate::store::news;
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::{DaemonEffect, FileToKeep};
 use references::FileReferences;
@@ -59,6 +60,23 @@ impl KeptFileState {
 
     pub(crate) fn contains(&self, id: FileId) -> bool {
         self.on_disk.as_ref().is_some_and(|files| files.contains_key(&id))
+    }
+
+    /// Whether this device is still downloading a file of a message or of a task's result. A file that has
+    /// not come for a day has probably been lost, and no longer counts.
+    pub(crate) fn is_arriving(&self, message: &Ulid, now: Ms) -> bool {
+        self.references.of(message).any(|named| {
+            !self.contains(named.file.id)
+                && self.downloads.contains(&named.file)
+                && now.since(named.filed_at) < DAY_MS
+        })
+    }
+
+    /// Whether a message has files, and none of them is still to be downloaded.
+    pub(crate) fn has_arrived(&self, message: &Ulid) -> bool {
+        self.references.of(message).next().is_some()
+            && (self.references.of(message))
+                .all(|named| self.contains(named.file.id) || !self.downloads.contains(&named.file))
     }
 
     /// Lists the files of a message that are not kept.
@@ -105,6 +123,29 @@ pub(crate) fn after_batch(
     if engine.is_damaged() || compare_with_messages(engine, view, now.wall, out).is_err() {
         engine.kept_files.references = FileReferences::default();
     }
+}
+
+/// Like [`KeptFileState::is_arriving`], but also for a message that has come since the last comparison.
+pub(crate) fn may_be_arriving(state: &mut KeptFileState, message: &Ulid, now: Now) -> bool {
+    if state.needs_check && state.references.of(message).next().is_none() {
+        // Only committed messages are compared, so this answer is provisional, and the next one is not.
+        state.next_check = now.mono;
+        return true;
+    }
+    state.is_arriving(message, now.wall)
+}
+
+/// Records a downloaded file, and tells the agents that wait for one.
+pub(crate) fn on_file_kept(
+    state: &mut KeptFileState,
+    cx: &mut TurnContext<'_, '_>,
+    file: (FileId, u64),
+) -> Result<(), StoreError> {
+    state.add(vec![file]);
+    for session in news::sessions_awaiting_files(cx.tx)? {
+        cx.mark_session_changed(session);
+    }
+    Ok(())
 }
 
 fn compare_with_messages(

@@ -37,6 +37,7 @@ use crate::turn::input::DaemonEffect;
 pub(crate) use alarms::sync_alarm_notices;
 pub(crate) use devices::{init_history_cursor, notify_changes};
 pub(crate) use loops::{alert_loop_stopped, alert_quota_full};
+pub(crate) use mentions::mentions;
 pub(crate) use notify::{mentions_person, notification_for_task_end, verified_name};
 pub(crate) use undecrypted::{alert_peer_lacks_key, alert_undecryptable_receipt};
 

@@ -26,6 +26,8 @@ pub(crate) enum NewsRowKind {
     Reviewed,
     /// A chat message in a channel.
     Line,
+    /// A message or a task whose files the session waits for. It is news once they are on this device.
+    Files,
 }
 
 impl NewsRowKind {
@@ -37,6 +39,7 @@ impl NewsRowKind {
             Self::Undelivered => "undelivered",
             Self::Reviewed => "reviewed",
             Self::Line => "line",
+            Self::Files => "files",
         }
     }
 
@@ -48,6 +51,7 @@ impl NewsRowKind {
             Self::Undelivered,
             Self::Reviewed,
             Self::Line,
+            Self::Files,
         ];
         all_kinds.into_iter().find(|kind| kind.as_str() == text)
     }
@@ -159,6 +163,14 @@ fn of_session(
         params![session.0, offered],
         read,
     )
+}
+
+/// Lists the sessions that have a pending entry of the kind `Files`.
+pub(crate) fn sessions_awaiting_files(
+    view: &StoreReader<'_>,
+) -> Result<Vec<SessionId>, StoreError> {
+    let sql = "SELECT DISTINCT session_id FROM news WHERE kind = 'files' AND offered = 0";
+    view.rows(sql, (), |row| row.get(0).map(SessionId))
 }
 
 /// Returns the highest `seq` in the table. Later rows get a higher one.

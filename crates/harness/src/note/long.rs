@@ -69,9 +69,10 @@ pub(crate) fn is_from_worker(entry: &NewsEntry) -> bool {
     match entry {
         NewsEntry::Item { item, .. } => item.relation == Some(Kinship::Child),
         NewsEntry::Task { worker, .. } => worker.is_some(),
-        NewsEntry::Undelivered { .. } | NewsEntry::Reviewed { .. } | NewsEntry::Line { .. } => {
-            false
-        }
+        NewsEntry::Undelivered { .. }
+        | NewsEntry::Reviewed { .. }
+        | NewsEntry::Files { .. }
+        | NewsEntry::Line { .. } => false,
     }
 }
 

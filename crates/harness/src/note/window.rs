@@ -47,6 +47,7 @@ pub(super) fn summary_line(entry: &NewsEntry) -> String {
             };
             return format!("A message to {to} {outcome}");
         }
+        NewsEntry::Files { .. } => return "A file has arrived".to_owned(),
         NewsEntry::Undelivered { to, code, .. } => {
             return format!("A message to {to} {}: {code}", super::row::describe_failure(*code));
         }

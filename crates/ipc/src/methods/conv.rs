@@ -369,6 +369,21 @@ pub struct LineSent {
     pub seq: u64,
     /// The send time.
     pub at: Ms,
+    /// The agents that a channel's message mentions or answers, such as `me/shop`. A channel wakes none of them.
+    #[serde(rename = "notWoken", default, skip_serializing_if = "Vec::is_empty")]
+    pub not_woken: Vec<String>,
+}
+
+impl LineSent {
+    /// Tells the person how to reach an agent that their message did not wake.
+    #[must_use]
+    pub fn describe_not_woken(&self) -> Option<String> {
+        let first = self.not_woken.first()?;
+        let agents = self.not_woken.join(" or ");
+        Some(format!(
+            "A channel does not wake {agents}. For that, use `messaging send {first} TEXT`."
+        ))
+    }
 }
 
 #[cfg(test)]

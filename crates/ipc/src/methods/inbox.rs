@@ -140,6 +140,9 @@ pub struct InboxEntry {
     /// The whole A2A message with its provenance, when asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<A2aObject>,
+    /// Whether this device is still downloading one of its files.
+    #[serde(rename = "filesArriving", default, skip_serializing_if = "std::ops::Not::not")]
+    pub files_arriving: bool,
 }
 
 /// The items whose stage changed.

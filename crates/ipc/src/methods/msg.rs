@@ -151,6 +151,34 @@ impl Params for FileRoute {
     }
 }
 
+/// Asks whether this device is still downloading the files of a message or a task.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct AwaitFiles {
+    /// The session.
+    pub key: SessionKey,
+    /// One of its messages or tasks, or a chat message.
+    pub id: Ulid,
+    /// If they are, makes their arrival news that wakes the session.
+    #[serde(default)]
+    pub notify: bool,
+}
+
+impl Params for AwaitFiles {
+    fn key(&self) -> Option<&SessionKey> {
+        Some(&self.key)
+    }
+}
+
+/// The state of those files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct FilesAwaited {
+    /// Whether one is on its way. A file that this device does not keep is not downloaded ahead, so it never is.
+    pub arriving: bool,
+}
+
 /// The outcome of a send.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

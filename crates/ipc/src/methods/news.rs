@@ -239,6 +239,11 @@ pub enum NewsEntry {
         #[serde(skip_serializing_if = "Option::is_none")]
         text: Option<messaging_core::peer_text::PeerText>,
     },
+    /// The files that the session waited for with `file.await` are on this device.
+    Files {
+        /// Their message or task.
+        id: Ulid,
+    },
     /// A chat message in one of the channels that the session registered for.
     Line {
         /// The chat message.
@@ -255,7 +260,7 @@ impl NewsEntry {
         match self {
             Self::Item { item, .. } => item.id,
             Self::Task { task, .. } => task.id,
-            Self::Undelivered { id, .. } | Self::Reviewed { id, .. } => *id,
+            Self::Undelivered { id, .. } | Self::Reviewed { id, .. } | Self::Files { id } => *id,
             Self::Line { line, .. } => line.id,
         }
     }

@@ -77,6 +77,8 @@ macro_rules! for_each_method {
                 $crate::methods::people::FindContacts => $crate::methods::people::FoundContacts, people::find_contacts, "ours, §11";
             FileRoute "file.route" [Agent] Local KeyIfGiven Grant Any Device
                 $crate::methods::msg::FileRoute => $crate::methods::msg::Routed, msg::route_files, "ours, §6.10";
+            FileAwait "file.await" [Agent] Local Key Grant Any Device
+                $crate::methods::msg::AwaitFiles => $crate::methods::msg::FilesAwaited, files::await_files, "ours, §6.10";
             ConvLine "conv.line" [Agent, Human] View Free Grant Any Kept
                 $crate::methods::conv::OneLine => $crate::shapes::ChatLine, conv::line, "ours, §6.10";
             CallerCheck "caller.check" [Agent] Local Free Grant Any Anyone

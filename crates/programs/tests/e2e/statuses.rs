@@ -235,6 +235,7 @@ fn agent_methods() -> Vec<IpcCallTestCase> {
         ("conv.read", json!({"conversation": "dm:bob"}), None),
         ("conv.line", json!({"id": id}), Some((6, "not_found"))),
         ("file.route", json!({}), None),
+        ("file.await", json!({"key": key, "id": id}), no_session),
         ("search", json!({"query": "x"}), None),
         ("task.get", json!({"key": key, "taskId": id}), no_session),
         ("task.list", json!({"key": key}), no_session),

@@ -18,7 +18,7 @@ const EXCUSED: [(&str, &str); 8] = [
         "It changes only what is displayed.",
         "activity.report collision.confirm session.reportLoop agents.describe
          conv.markRead conv.clear notice.ack card.get channel.rename window.lines worker.report web.report
-         web.setPush person.attached approval.away group.change exchange.dismiss",
+         web.setPush person.attached approval.away group.change exchange.dismiss file.await",
     ),
     (
         "It runs a process or a connection, or moves the relay. The step `Restart` covers what \

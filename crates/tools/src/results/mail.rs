@@ -147,6 +147,8 @@ pub(crate) struct MessageOutput {
     #[serde(flatten)]
     pub(crate) header: MessageHeader,
     pub(crate) parts: Vec<PartOutput>,
+    #[serde(skip)]
+    pub(crate) pictures: Vec<crate::ToolPicture>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) truncated: bool,
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -54,13 +54,7 @@ pub(super) async fn load(
     }
 
     let read = move || {
-        let mut bytes = Vec::new();
-        let append = |segment: &[u8]| {
-            bytes.extend_from_slice(segment);
-            Ok(())
-        };
-        files::fetch(&place, &file, 0, append, &mut |_| {})
-            .map_err(|error| io::Error::other(error.message))?;
+        let bytes = files::load(&place, &file).map_err(|error| io::Error::other(error.message))?;
         Ok(WebActionResponse::File { name, base64: b64::encode_standard(&bytes) })
     };
     Ok(run_blocking(read).await?)

@@ -340,6 +340,10 @@ fn other_waking_persons(
                     && awaited::has_repeated_question(cx.tx, session, &task.id)?;
                 (task.peer.person, consent, row.kind == NewsRowKind::Requested && !is_repeated)
             }
+            Some(NewsEntry::Files { .. }) => {
+                waking_persons.extend(engine.own_device().map(|own| own.person.clone()));
+                continue;
+            }
             // An agent that waits for an answer has to learn that none will come.
             Some(NewsEntry::Reviewed {
                 id,

@@ -30,7 +30,7 @@ use crate::engine::DaemonEngine;
 use crate::handlers::held::{self, CallToHold, ReservedIds};
 use crate::handlers::idempotency::IdempotentCall;
 use crate::handlers::worker::follow_up::continue_for_message;
-use crate::handlers::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
+use crate::handlers::{IpcCallContext, invalid_field_error};
 use crate::membership::key_directory;
 use crate::people::{approvers, browsers};
 use crate::realm::EnvelopeRecipient;
@@ -64,13 +64,14 @@ struct MailRecipients {
     other_mailboxes: Vec<EnvelopeRecipient>,
 }
 
-pub(super) fn send(
+/// Returns the result, and whether the message waits for the judge's verdict.
+pub(in crate::handlers) fn send(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,
     address: &Address,
     params: Send,
-) -> HandlerResult<Sent> {
+) -> CallResult<(Sent, bool)> {
     let mut mail = MailCall::check(engine, cx, call, address, params)?;
     let idempotency_key = mail.params.idempotency_key.clone();
     let idempotent_call = IdempotentCall::new(
@@ -80,7 +81,7 @@ pub(super) fn send(
         &idempotency_params(&mail.params),
     )?;
     if let Some(first) = idempotent_call.stored_result(cx)? {
-        return Ok(HandlerResponse::Now(refresh_if_held(cx, first)?));
+        return Ok((refresh_if_held(cx, first)?, false));
     }
 
     // Checked after idempotency: the task may have ended since the first call, whose response was
@@ -88,14 +89,14 @@ pub(super) fn send(
     mail.relation.check_open()?;
     mail.infer_reply(cx)?;
     if let Some(sent) = continue_for_message(engine, cx, call, address, &mail.params)? {
-        return Ok(HandlerResponse::Now(sent));
+        return Ok((sent, false));
     }
 
     let recipients = mail.resolve(engine, cx)?;
     mail.check_recipient(engine, cx, &recipients.to)?;
     if let Some(result) = mail.hold_if_needed(engine, cx, &recipients)? {
         idempotent_call.store_result(cx, &result)?;
-        return Ok(HandlerResponse::Now(result));
+        return Ok((result, false));
     }
 
     let draft = mail.draft(engine, cx, &recipients.to, call.released)?;
@@ -108,11 +109,7 @@ pub(super) fn send(
 
     let result = mail.result(row, recipients.expect);
     idempotent_call.store_result(cx, &result)?;
-    if awaits_judge && call.released.is_none() {
-        engine.judging.senders.add(call.reply.clone(), result, cx.mono());
-        return Ok(HandlerResponse::Later);
-    }
-    Ok(HandlerResponse::Now(result))
+    Ok((result, awaits_judge))
 }
 
 impl<'a> MailCall<'a> {

@@ -43,6 +43,10 @@ pub(super) struct FileReferences {
 }
 
 impl FileReferences {
+    pub(super) fn of<'a>(&'a self, message: &'a Ulid) -> impl Iterator<Item = &'a FileReference> {
+        self.all.iter().filter(move |named| named.message == *message)
+    }
+
     /// Reads the new messages, or all again if a known one is gone.
     pub(super) fn refresh(&mut self, view: &StoreReader<'_>) -> Result<(), StoreError> {
         let sql = format!("SELECT id, bytes FROM {MAIL}");

@@ -9,7 +9,7 @@ use pulldown_cmark::{CodeBlockKind, Event, Parser, Tag};
 const EMPHASIS: [char; 3] = ['*', '_', '~'];
 
 /// Whether `text` mentions the lowercase `name`, outside code and web addresses.
-pub(super) fn mentions(text: &str, name: &str) -> bool {
+pub(crate) fn mentions(text: &str, name: &str) -> bool {
     if !text.contains(['@', '＠', '﹫']) || !fold(text).contains(name) {
         return false;
     }

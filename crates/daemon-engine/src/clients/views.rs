@@ -9,7 +9,8 @@ use messaging_core::prefilter::{self, Flag};
 use messaging_core::stage::Stage;
 use messaging_ipc::readable::ReadableText;
 use messaging_ipc::shapes::{
-    A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, StageAt, TaskOrMessage,
+    A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, REPLY_EXTENSION, StageAt,
+    TaskOrMessage,
 };
 use messaging_store::StoreError;
 use serde::Deserialize;
@@ -51,6 +52,11 @@ pub(crate) fn stage_history(row: &SentRow) -> Vec<StageAt> {
 
 fn to_a2a_object(message: &Value) -> A2aObject {
     A2aObject::new(message.as_object().cloned().unwrap_or_default())
+}
+
+/// Whether a message says that a person gave it as an answer, in place of an agent.
+pub(crate) fn is_persons_answer(message: &Value) -> bool {
+    message["metadata"][REPLY_EXTENSION]["byPerson"] == true
 }
 
 /// Returns the text parts of an A2A message, joined by newlines.

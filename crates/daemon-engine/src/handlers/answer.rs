@@ -14,6 +14,7 @@ use messaging_ipc::shapes::{HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
+use super::idempotency::IdempotentCall;
 use super::msg::automatic::{self, ReplyKind};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found};
 use crate::access::Permit;
@@ -54,7 +55,16 @@ pub(super) fn reply(
         ));
     }
     call.refuse_secrets(cx)?;
-    send_answer(engine, cx, &params.id, &params.text).map(HandlerResponse::Now)
+
+    let compared = json!({"answers": params.id, "text": params.text});
+    let key = params.idempotency_key.as_ref();
+    let idempotent_call = IdempotentCall::new("answer", key, "idempotencyKey", &compared)?;
+    if let Some(first) = idempotent_call.stored_result(cx)? {
+        return Ok(HandlerResponse::Now(first));
+    }
+    let queued = send_answer(engine, cx, &params.id, &params.text)?;
+    idempotent_call.store_result(cx, &queued)?;
+    Ok(HandlerResponse::Now(queued))
 }
 
 /// Holds a draft, unless it saw only committed files and a standing yes lets it leave.
@@ -152,6 +162,7 @@ pub(super) fn send_answer(
         Some(task) => {
             let report = ExecutorReport {
                 state: Some((TaskState::Completed, Some(parts))),
+                is_by_person: true,
                 ..ExecutorReport::default()
             };
             executor::apply_report(

@@ -218,7 +218,7 @@ pub(super) fn update(
     if let Some(members) = &mut metadata {
         members.remove(PROVENANCE);
     }
-    let report = ExecutorReport { state, artifact, metadata, delay: None };
+    let report = ExecutorReport { state, artifact, metadata, ..ExecutorReport::default() };
     let author = TaskReportAuthor { agent: Some(&session.name), caller: Some(session.id) };
     let row = executor::apply_report(engine, cx, row, report, author)?;
     if let Some(parts) = result

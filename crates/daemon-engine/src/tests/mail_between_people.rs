@@ -72,6 +72,26 @@ fn every_open_question_is_listed_on_both_sides_and_can_be_answered() {
 }
 
 #[test]
+fn an_answer_that_is_repeated_with_its_key_succeeds_and_arrives_once() {
+    let (mut fixture, [alice, ..]) = team();
+    let id = ask(&mut fixture, &alice, "bob/cli");
+    let answer = |text, key| json!({"id": id, "text": text, "idempotencyKey": key});
+    for _ in 0..2 {
+        fixture.call(BOB, PERSON, "request.reply", answer("Speed.", "a")).unwrap();
+        let store = fixture.kill(BOB);
+        fixture.start(BOB, store);
+        connect_person(&mut fixture, BOB);
+    }
+    for other in [answer("Speed.", "b"), answer("Size.", "a")] {
+        assert!(fixture.call(BOB, PERSON, "request.reply", other).is_err());
+    }
+
+    fixture.advance(120_000);
+    assert_eq!(holders(&fixture, ALICE, "Speed."), [1, 0]);
+    assert_eq!(exchanges(&mut fixture, ALICE)[0]["answeredByPerson"], true);
+}
+
+#[test]
 fn a_question_is_renewed_unless_its_asker_has_changed_something() {
     for (event, arrivals) in
         [("none", 1), ("block", 0), ("withdraw", 0), ("delete", 0), ("restore", 0)]

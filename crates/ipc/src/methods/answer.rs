@@ -6,7 +6,7 @@ use messaging_core::peer_text::PeerText;
 use serde::{Deserialize, Serialize};
 
 use crate::params::Params;
-use crate::scalars::Str;
+use crate::scalars::{Printable, Str};
 
 /// The text of an answer.
 pub type AnswerText = Str<1, 32_000>;
@@ -14,19 +14,22 @@ pub type AnswerText = Str<1, 32_000>;
 /// The parameters of `request.reply`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct ReplyToRequest {
     /// The id of an exchange that is `answerable`.
     pub id: Ulid,
     /// What its sender gets.
     pub text: AnswerText,
+    /// Makes a repeated call send nothing, and return the first one's result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idempotency_key: Option<Printable<1, 128>>,
 }
 
 impl ReplyToRequest {
     /// Answers a request with a text.
     #[must_use]
     pub const fn new(id: Ulid, text: AnswerText) -> Self {
-        Self { id, text }
+        Self { id, text, idempotency_key: None }
     }
 }
 

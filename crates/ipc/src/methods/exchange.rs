@@ -137,6 +137,9 @@ pub struct OpenExchange {
     /// The inbox item that answers it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub answer: Option<Ulid>,
+    /// Whether the other side says that its person gave the answer. That grants nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub answered_by_person: bool,
     /// Whether it is `undelivered` because its recipient denied it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub denied: bool,
@@ -180,6 +183,7 @@ impl OpenExchange {
             preview,
             task_id: None,
             answer: None,
+            answered_by_person: false,
             denied: false,
             allowed: false,
             answerable: false,

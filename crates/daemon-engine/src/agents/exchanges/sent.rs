@@ -202,6 +202,11 @@ impl SentRequest {
         state: ExchangeState,
     ) -> Result<OpenExchange, StoreError> {
         let Self { message, session, task, reply } = self;
+        let answer = match (&task, &reply) {
+            (Some(task), _) => Some(task.status["message"].clone()),
+            (None, Some(reply)) => inbox::message(view, &Permit::for_person(reply))?,
+            (None, None) => None,
+        };
         let preview = match (task, &reply) {
             (Some(task), _)
                 if matches!(task.state, TaskState::InputRequired | TaskState::AuthRequired) =>
@@ -231,6 +236,7 @@ impl SentRequest {
         );
         exchange.task_id = message.task_id;
         exchange.denied = message.code == Some(Code::Declined);
+        exchange.answered_by_person = answer.as_ref().is_some_and(views::is_persons_answer);
         exchange.answer = reply.map(|reply| reply.id);
         Ok(exchange)
     }

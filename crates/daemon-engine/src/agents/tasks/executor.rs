@@ -40,6 +40,8 @@ pub(crate) struct ExecutorReport {
     pub(crate) metadata: Option<Map<String, Value>>,
     /// The delay that the message announces.
     pub(crate) delay: Option<AnswerDelayReason>,
+    /// Whether the person wrote the message, in place of the agent.
+    pub(crate) is_by_person: bool,
 }
 
 /// A result, or a piece of one.
@@ -135,6 +137,9 @@ pub(crate) fn apply_report(
         let mut message = parts.map(|parts| super::status_message(cx.ulid(), &row, parts));
         if let Some((message, delay)) = message.as_mut().zip(report.delay) {
             message["metadata"] = json!({REPLY_EXTENSION: {"delay": delay.as_str()}});
+        }
+        if let Some(message) = message.as_mut().filter(|_| report.is_by_person) {
+            message["metadata"] = json!({REPLY_EXTENSION: {"byPerson": true}});
         }
         let status = super::build_status(state, message, changed_at);
         set_status(&mut row, state, status);

@@ -12,6 +12,8 @@ use messaging_ipc::shapes::{NoticeCategory, TaskRole};
 use messaging_store::{StoreError, StoreReader};
 
 use super::mentions::mentions;
+use crate::access::Permit;
+use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
@@ -102,6 +104,9 @@ pub(super) fn notification_for_notice(
                 {
                     (Kind::Agent, format!("{sender_name} wrote to you (messaging answer)"))
                 }
+                _ if is_persons_answer(view, item.as_ref())? => {
+                    (Kind::Agent, format!("{person} answered you"))
+                }
                 _ if agent.is_some() => (Kind::Agent, format!("{sender_name} wrote to you")),
                 _ => (Kind::Message, format!("{sender_name} wrote to you")),
             }
@@ -136,14 +141,25 @@ pub(crate) fn notification_for_task_end(
         return Ok(None);
     }
     let person = verified_name(&engine.realm, &task.peer_person);
+    let title = if views::is_persons_answer(&task.status["message"]) {
+        format!("{person} answered your task")
+    } else {
+        format!("Your task for {person}/{} {outcome}", task.peer_agent)
+    };
     Ok(Some(UserNotification {
         kind: Kind::Agent,
         id: format!("t_{}", task.id),
         from: Some(task.peer_person.clone()),
-        title: format!("Your task for {person}/{} {outcome}", task.peer_agent),
+        title,
         text: None,
         at: now,
     }))
+}
+
+fn is_persons_answer(view: &StoreReader<'_>, item: Option<&InboxRow>) -> Result<bool, StoreError> {
+    let Some(reply) = item.filter(|item| item.reply_to.is_some()) else { return Ok(false) };
+    let message = inbox::message(view, &Permit::for_person(reply))?;
+    Ok(message.as_ref().is_some_and(views::is_persons_answer))
 }
 
 fn is_muted(

@@ -5,6 +5,7 @@ pub(crate) mod answering;
 pub(crate) mod asking;
 pub(crate) mod chat_view;
 pub(crate) mod conversations;
+pub(crate) mod exchange;
 pub(crate) mod files;
 pub(crate) mod last_chat;
 pub(crate) mod last_read;

@@ -70,6 +70,9 @@ impl AnswerArgs {
         match text {
             // Without an id, the question may be another one than the person has in mind.
             Some(text) if self.id.is_some_and(|id| question.has_id(&id)) => {
+                if context.prints_for_person() {
+                    context.print_note(&question.reply_heading());
+                }
                 question.send_answer(context, text).await
             }
             None => review_in_turn(context, question).await,

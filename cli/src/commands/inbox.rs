@@ -2,6 +2,7 @@
 //! Spec: §11
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::exchange::{ExchangeMessage, MessageRole};
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::SessionName;
@@ -15,6 +16,7 @@ use crate::computer::status_report::waiting_counts::{fetch_waiting_counts, waiti
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::help::complete;
+use crate::mail::exchange::{PersonsExchangeReader, format_sender};
 use crate::mail::mailbox::CliMailbox;
 use crate::people::account::staging;
 use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
@@ -62,13 +64,10 @@ impl InboxArgs {
         let page = link.call::<call::InboxList>(&list_params).await?;
         let mut table = OutputTable::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");
         let names = link.fetch_display_names(&page.items).await;
+        let reader = PersonsExchangeReader::new(context, &link);
         for item in &page.items {
-            let question =
-                crate::input::item::fetch_question(context, &link, &list_params.key, item).await;
-            // A reply to the person's own answer is no answer itself.
-            let question_text =
-                question.filter(|sent| !sent.is_persons_answer()).map(|sent| sent.text());
-            table.add_row(inbox_row(context, &names, item, question_text.as_deref()));
+            let message = reader.load(item.id).await;
+            table.add_row(inbox_row(context, &names, item, message.as_ref()));
         }
         let labels: Vec<_> = page.items.iter().map(labels).collect();
         table.add_optional_column("NOTES", labels.iter().map(Option::as_ref));
@@ -122,8 +121,10 @@ fn inbox_row(
     context: &CliContext,
     names: &DisplayNames,
     item: &InboxItem,
-    question: Option<&str>,
+    message: Option<&ExchangeMessage>,
 ) -> [TableCell; 5] {
+    let answer = message.filter(|message| message.role == MessageRole::Answer);
+    let question = answer.and_then(|answer| answer.earlier.as_ref());
     let style = if item.stage == InboxStage::Read { TextStyle::Dim } else { TextStyle::Plain };
     let kind = match item.kind {
         TaskOrMessage::Message if question.is_some() => "answer",
@@ -134,14 +135,14 @@ fn inbox_row(
     let preview = item.preview.as_untrusted();
     let preview = safe_line(&match question {
         Some(question) => {
-            format!("{} → {preview}", messaging_actions::question::summarise(question))
+            format!("{} → {preview}", question.summary())
         }
         None => preview.to_owned(),
     });
     let preview = context.screen.fence_for_model(&preview, author(&item.from), FenceKind::Preview);
     [
         TableCell::id(item.id).styled(style),
-        TableCell::new(names.format_peer(&item.from)).styled(style),
+        TableCell::new(format_sender(names, item, message)).styled(style),
         TableCell::new(kind).styled(style),
         TableCell::new(format_past_time(&context.screen, item.at)).styled(style),
         TableCell::new(preview).styled(style),

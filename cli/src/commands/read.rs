@@ -4,6 +4,7 @@
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
+use messaging_actions::exchange::{EarlierMessage, ExchangeMessage, MessageAuthor, MessageRole};
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::describe_file_expiry;
 use messaging_core::code::Code;
@@ -20,7 +21,8 @@ use messaging_ipc::shapes::{A2aObject, ChatLine, InboxItem, StageAt};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::help::complete;
-use crate::input::item::{MailboxItemRef, fetch_question};
+use crate::input::item::MailboxItemRef;
+use crate::mail::exchange::PersonsExchangeReader;
 use crate::mail::mailbox::CliMailbox;
 use crate::mail::{last_chat, last_read};
 use crate::terminal::render::message::{
@@ -71,7 +73,7 @@ pub(crate) struct ReadArgs {
 struct ShownMail<'a> {
     item: &'a InboxItem,
     message: &'a A2aObject,
-    question: Option<A2aObject>,
+    exchange: Option<ExchangeMessage>,
 }
 
 impl ReadArgs {
@@ -157,8 +159,8 @@ impl ReadArgs {
             let has_expired = context.screen.now.since(entry.item.sent_at) >= TTL_MS;
             let saved_files =
                 self.save(context, &message, author(&entry.item.from), has_expired).await?;
-            let question = fetch_question(context, link, &mailbox_key, &entry.item).await;
-            let shown = ShownMail { item: &entry.item, message: &message, question };
+            let exchange = PersonsExchangeReader::new(context, link).load(id).await;
+            let shown = ShownMail { item: &entry.item, message: &message, exchange };
             if self.peek {
                 let report = CliOutput::of(&entry, "");
                 return Ok(self.show(context, &names, report, &shown, &saved_files));
@@ -180,8 +182,8 @@ impl ReadArgs {
         let names = link.fetch_display_names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
-                let question = fetch_question(context, link, &mailbox_key, item).await;
-                Ok(self.show(context, &names, report, &ShownMail { item, message, question }, ""))
+                let exchange = PersonsExchangeReader::new(context, link).load(id).await;
+                Ok(self.show(context, &names, report, &ShownMail { item, message, exchange }, ""))
             }
             ItemRead::Sent { message: Some(message), .. } if self.raw => {
                 let message_json = message.clone().into_value();
@@ -289,7 +291,7 @@ impl ReadArgs {
         context: &CliContext,
         names: &DisplayNames,
         report: CliOutput,
-        &ShownMail { item, message, ref question }: &ShownMail<'_>,
+        &ShownMail { item, message, ref exchange }: &ShownMail<'_>,
         saved: &str,
     ) -> CliOutput {
         last_chat::record_mail(context, item.id);
@@ -302,12 +304,21 @@ impl ReadArgs {
 
         let screen = &context.screen;
         let is_plain = item.attachments == 0 && item.flags.is_empty();
-        let render_sent = |sent: &A2aObject| {
-            let heading = if sent.is_persons_answer() { "You answered" } else { "You asked" };
-            render_question(screen, heading, &sent.text())
+        let render_earlier = |earlier: &EarlierMessage| {
+            let heading = match earlier.role {
+                MessageRole::Question => "You asked",
+                MessageRole::Answer => "You answered",
+                MessageRole::Note => "You wrote",
+            };
+            render_question(screen, heading, &earlier.text)
         };
-        let text = match question.as_ref().map(render_sent) {
-            Some(question) if is_plain && (message.is_persons_answer() || message.is_denial()) => {
+        let exchange = exchange.as_ref();
+        let is_colleagues_answer = exchange.is_some_and(|exchange| {
+            exchange.role == MessageRole::Answer && exchange.author != MessageAuthor::Agent
+        });
+        let text = match exchange.and_then(|exchange| exchange.earlier.as_ref()).map(render_earlier)
+        {
+            Some(question) if is_plain && (is_colleagues_answer || message.is_denial()) => {
                 question + &render_answer(screen, names, item, message)
             }
             Some(question) => question + "\n" + &render_received(context, names, item, message),

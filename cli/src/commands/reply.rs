@@ -1,12 +1,10 @@
 //! `messaging reply`.
 //! Spec: §11
 
-use std::borrow::Borrow;
 use std::ops::ControlFlow;
 use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
-use messaging_actions::follow_up::{has_question_mark, is_colleagues_answer};
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, SessionName};
 use messaging_ipc::call;
@@ -22,6 +20,7 @@ use crate::help::complete;
 use crate::input::address::CliRecipient;
 use crate::input::item::MailboxItemRef;
 use crate::mail::asking::{self, AskWaitRules};
+use crate::mail::exchange::{PersonsExchangeReader, describe_reply, format_sender};
 use crate::mail::last_chat;
 use crate::mail::last_read::LastRead;
 use crate::mail::mailbox::{self, CliMailbox};
@@ -36,8 +35,8 @@ const MAX_CHOICES: usize = 15;
 
 /// Reply to the message that you have just read
 ///
-/// When you type a reply to an agent's answer, it is a follow-up question, and the command waits for the answer like
-/// `messaging ask`. In a script it only sends, and to the newest message that has been read.
+/// The command first prints what you are replying to. When you type a reply to an answer, it is a follow-up question, and the
+/// command waits for the answer like `messaging ask`. In a script it only sends, and to the newest message that has been read.
 ///
 /// A message that you have not read is never chosen, so mail that arrives while you type does not
 /// get the reply. To answer another message, put its id before the text, which works like --no-wait. The command never writes
@@ -88,23 +87,27 @@ impl ReplyArgs {
             }
         };
 
+        let shown = PersonsExchangeReader::new(context, &link).load(target.id).await;
+        if let Some(shown) = &shown {
+            let names = link.fetch_display_names(&target).await;
+            context.print_note(&describe_reply(&names, &target, shown));
+        }
+
         let should_wait = !self.no_wait && id.is_none();
-        let has_question_mark = self.text.as_deref().is_some_and(has_question_mark);
+        let text = self.text.as_deref().unwrap_or_default();
+        let asks_colleague = shown.is_some_and(|shown| shown.reply_asks(text, should_wait));
+        let waits_for_agent = should_wait && target.reply_to.is_some();
         let message = MessageArgs::reply(&target, self.text, self.file, self.mailbox);
-        let is_answer = target.reply_to.is_some() && target.task_id.is_none();
-        if is_answer
+        if target.task_id.is_none()
             && rules.is_open_ended()
             && let Some(address) = &target.from.address
-            && ((should_wait && is_model(&link, address.as_str()).await)
-                || ((should_wait || has_question_mark)
-                    && is_colleagues_answer(link.borrow(), key, target.id).await))
+            && (asks_colleague || (waits_for_agent && is_model(&link, address.as_str()).await))
         {
             let recipient = CliRecipient::parse_agent(context, address.as_str()).await?;
             let posted = message
                 .into_question()
                 .submit_to_agent(context, recipient, MailOrTask::Mail, true)
                 .await?;
-            context.print_note(&format!("Following up \"{}\"", target.preview.one_line(60)));
             let rules = if should_wait { rules } else { AskWaitRules::without_wait(context) };
             return await_follow_up(context, &mailbox, posted, rules).await;
         }
@@ -182,6 +185,10 @@ async fn confirm_last_read(
     if has_read_elsewhere {
         context.print_note("What you read last cannot be followed up from here. To ask anew, use `messaging ask PERSON`.");
     }
+    // Another view has marked it as read, so the text may be meant for something else.
+    let is_unshown_question = |item: &InboxItem| {
+        item.require_reply.is_some() && last_read.as_ref().is_none_or(|last| last.id != item.id)
+    };
     let target = match find_targets(&items, last_read.as_ref())[..] {
         [] => {
             return Err(CliError::new(
@@ -190,9 +197,9 @@ async fn confirm_last_read(
             )
             .with_remedy("run `messaging read last`, then reply."));
         }
-        [only] if !has_read_elsewhere => Some(only),
+        [only] if !has_read_elsewhere && !is_unshown_question(only) => Some(only),
         [newest, ..] if !is_typed => Some(newest),
-        ref several => choose(link, several).await?,
+        ref several => choose(context, link, several).await?,
     };
     let Some(target) = target else { return Ok(ControlFlow::Break(CliOutput::declined())) };
 
@@ -263,14 +270,17 @@ fn find_targets<'a>(items: &'a [InboxItem], last_read: Option<&LastRead>) -> Vec
 }
 
 async fn choose<'a>(
+    context: &CliContext,
     link: &DaemonLink<'_>,
     items: &[&'a InboxItem],
 ) -> Result<Option<&'a InboxItem>, CliError> {
     let names = link.fetch_display_names(&items).await;
-    let describe = |item: &&InboxItem| {
-        format!("{}: {}", names.format_peer(&item.from), item.preview.one_line(200))
-    };
-    let options: Vec<_> = items.iter().map(describe).collect();
+    let reader = PersonsExchangeReader::new(context, link);
+    let mut options = Vec::new();
+    for item in items {
+        let sender = format_sender(&names, item, reader.load(item.id).await.as_ref());
+        options.push(format!("{sender}: {}", item.preview.one_line(200)));
+    }
     Ok(prompt::pick("Which message do you reply to?", &options).await?.map(|index| items[index]))
 }
 

@@ -12,14 +12,12 @@ use messaging_ipc::error::ALREADY_ANSWERED;
 use messaging_ipc::methods::consent::ListRequests;
 use messaging_ipc::methods::conv::FindLines;
 use messaging_ipc::methods::deletion::{FindMessages, FoundMessage};
-use messaging_ipc::methods::inbox::{GetItem, InboxPage, ItemRead, ListItems, ListSent, ReadItem};
+use messaging_ipc::methods::inbox::{InboxPage, ListItems, ListSent};
 use messaging_ipc::methods::task::{ListAll, ListTasks};
 use messaging_ipc::scalars::{Count, List, SessionKey, Str};
-use messaging_ipc::shapes::{
-    A2aObject, Approval, InboxItem, InboxStage, RequestView, TaskListItem, TaskRole,
-};
+use messaging_ipc::shapes::{Approval, InboxStage, RequestView, TaskListItem, TaskRole};
 
-use crate::context::{CliContext, DaemonLink};
+use crate::context::DaemonLink;
 use crate::error::CliError;
 use crate::people::team::membership::fetch_daemon_status;
 
@@ -396,30 +394,6 @@ pub(crate) async fn list_mailbox_tasks(
 pub(crate) fn is_task_peer(task: &TaskListItem, agent: &Address) -> bool {
     let peer = task.peer.address.as_ref().and_then(|address| Address::parse(address.as_str()).ok());
     peer.is_some_and(|peer| peer == *agent || Address { label: None, ..peer } == *agent)
-}
-
-/// Returns the sent message that `item` answers, if a person reads it.
-pub(crate) async fn fetch_question(
-    context: &CliContext,
-    link: &DaemonLink<'_>,
-    key: &SessionKey,
-    item: &InboxItem,
-) -> Option<A2aObject> {
-    if !context.prints_for_person() {
-        return None;
-    }
-
-    let id = item.reply_to?;
-    // Reading received mail would send a receipt, and the sender chooses `replyTo`.
-    let received = GetItem { key: key.clone(), id, message: false };
-    link.call::<call::InboxGet>(&received).await.err()?;
-    match link.call::<call::ItemRead>(&ReadItem { key: key.clone(), id }).await.ok()? {
-        // Somebody else's message must not pass for the answer to this question.
-        ItemRead::Sent { to, message, .. } if to.starts_with(&format!("{}/", item.from.person)) => {
-            message
-        }
-        _ => None,
-    }
 }
 
 #[cfg(test)]

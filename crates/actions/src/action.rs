@@ -115,25 +115,28 @@ pub fn mark_read_action(thread: &ConversationRef, content: &LoadedContent) -> Op
         (ConversationRef::Mail { session, .. }, LoadedContent::Mail { entries, .. })
             if session.as_str() == MAILBOX =>
         {
-            let unread_ids = entries.iter().filter_map(|(entry, _)| match *entry {
-                ConvEntry::Mail {
-                    id,
-                    direction: Direction::In,
-                    stage: Stage::Delivered | Stage::HandedToAgent,
-                    ..
-                } => Some(id),
-                _ => None,
-            });
-            Some(unread_ids.into_iter().collect::<Vec<_>>())
-                .filter(|ids| !ids.is_empty())
-                .map(UserAction::ReadMail)
+            let unread = entries.iter().map(|shown| &shown.entry).filter(|entry| is_unread(entry));
+            let ids: Vec<_> = unread.map(|entry| entry.cursor().id).collect();
+            (!ids.is_empty()).then_some(UserAction::ReadMail(ids))
         }
         (ConversationRef::Mail { .. }, LoadedContent::Mail { entries, .. }) => {
-            let ids = list_outcomes(entries.iter().map(|(entry, _)| entry));
+            let ids = list_outcomes(entries.iter().map(|shown| &shown.entry));
             (!ids.is_empty()).then_some(UserAction::DismissOutcomes(ids))
         }
         _ => None,
     }
+}
+
+/// Whether an entry is received mail that has not been read.
+pub const fn is_unread(entry: &ConvEntry) -> bool {
+    matches!(
+        entry,
+        ConvEntry::Mail {
+            direction: Direction::In,
+            stage: Stage::Delivered | Stage::HandedToAgent,
+            ..
+        }
+    )
 }
 
 /// Lists the unread answers and the denied messages in an agent's conversation.

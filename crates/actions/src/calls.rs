@@ -25,7 +25,7 @@ use messaging_ipc::shapes::{Direction, Expect, Part, REPLY_EXTENSION, TaskOrMess
 use serde_json::json;
 
 use crate::action::{MessageDestination, UserAction};
-use crate::follow_up::{has_question_mark, is_colleagues_answer};
+use crate::exchange::ExchangeReader;
 use crate::overview::MAILBOX;
 use crate::permission;
 use crate::team_repair::describe_silent_host;
@@ -240,10 +240,8 @@ pub async fn send(
             let plain_send = build_send(address, key).await?;
             let mut send = msg::Send { reply_to: *reply_to, task_id: *task, ..plain_send };
 
-            // Only a question is listed for the colleague to answer. "Thanks" stays a plain reply.
-            if let Some(id) = *reply_to
-                && has_question_mark(text)
-                && is_colleagues_answer(client, send.key.clone(), id).await
+            if task.is_none()
+                && ExchangeReader::new(client).is_question(address, *reply_to, text).await?
             {
                 let asks_for_reply = (REPLY_EXTENSION.to_owned(), json!({"required": false}));
                 let metadata = Metadata::parse([asks_for_reply].into_iter().collect());
@@ -253,12 +251,18 @@ pub async fn send(
         }
         &MessageDestination::Answer(id) => {
             let answer = check_limit(Str::new(text), "an answer has 1 to 32,000 characters")?;
-            let refusal =
-                match client.call::<call::RequestReply>(&ReplyToRequest::new(id, answer)).await {
-                    Ok(queued) => return Ok(describe_queued_answer(client, &queued).await),
-                    Err(error) if error.code() == Code::Forbidden => error,
-                    Err(error) => return Err(error.into()),
-                };
+            let idempotency_key = Printable::parse(key).ok();
+            let params = ReplyToRequest { idempotency_key, ..ReplyToRequest::new(id, answer) };
+            let refusal = match client.call::<call::RequestReply>(&params).await {
+                Ok(queued) => return Ok(describe_queued_answer(client, &queued).await),
+                Err(error) if error.code() == Code::Forbidden => error,
+                Err(error) if error.code() == Code::NotFound => {
+                    return Err(ActionError::new(
+                        "the question was withdrawn or answered meanwhile",
+                    ));
+                }
+                Err(error) => return Err(error.into()),
+            };
 
             // The daemon does not know that a person types here, as in `demo --ui`. It still allows what
             // `messaging allow` and `messaging reply` do for a question to the person's own mailbox.

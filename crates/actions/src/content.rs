@@ -1,4 +1,4 @@
-//! Loads the selected conversation or task, and searches. Nothing here marks a message as read.
+//! Loads the selected conversation or task. Nothing here marks a message as read.
 
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -7,22 +7,20 @@ use messaging_client::{Client, ClientError, Place};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
-use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
 use messaging_ipc::call;
-use messaging_ipc::methods::archive::{HeldMail, SearchMail};
-use messaging_ipc::methods::conv::{ChatPage, ConvPage, PageCursor, Read, Search};
+use messaging_ipc::methods::conv::{ChatPage, ConvPage, PageCursor, Read};
 use messaging_ipc::methods::inbox::OneSent;
 use messaging_ipc::methods::people::{AgentRead, OneMessage, ReadAgent};
 use messaging_ipc::methods::task::GetAny;
-use messaging_ipc::scalars::{Conversation, Count, Room, Str};
-use messaging_ipc::shapes::{
-    A2aObject, ChatLine, ConvEntry, CopySource, EntryCursor, TaskRecord, Worker,
-};
+use messaging_ipc::scalars::{Conversation, Count, Room};
+use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, TaskRecord, TaskRole, Worker};
 use messaging_worker::ChangesByFile;
 
 use crate::calls::ActionError;
+use crate::exchange::{ExchangeMessage, ExchangeReader, MessageAuthor};
+use crate::names::DisplayNames;
 use crate::overview::MAILBOX;
 use crate::{chat_text, question, wording, workers};
 
@@ -76,16 +74,27 @@ impl DiffRequest {
 #[derive(Clone, Debug, PartialEq)]
 pub enum LoadedContent {
     Lines { lines: Vec<ChatLine>, more: bool, notes: Vec<String> },
-    Mail { entries: Vec<(ConvEntry, Vec<DisplayedBody>)>, more: bool },
+    Mail { entries: Vec<ConversationEntry>, more: bool },
     Task(Box<TaskRecord>),
     Output(Ulid, String),
     Diff(ChangesByFile),
+}
+
+/// A message or a task in a conversation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ConversationEntry {
+    pub entry: ConvEntry,
+    pub bodies: Vec<DisplayedBody>,
+    /// A message's place in its exchange. A task has none, so this is the default.
+    pub message: ExchangeMessage,
 }
 
 /// The displayed part of a message or an artifact.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DisplayedBody {
     pub role: DisplayedBodyKind,
+    /// A person's text is shown as typed, and only an agent's as Markdown.
+    pub author: MessageAuthor,
     pub text: String,
     pub is_cut: bool,
     pub attachments: Vec<String>,
@@ -96,28 +105,15 @@ pub struct DisplayedBody {
 pub enum DisplayedBodyKind {
     /// A message, or a task's request.
     Message,
-    /// The person's question that the message answers, on one line.
-    Question,
     /// An artifact of a task.
     Result,
     /// A task's status message.
     Status,
 }
 
-/// A search result.
-#[derive(Clone, Debug)]
-pub struct MessageSearchHit {
-    pub thread: ConversationRef,
-    /// Where its conversation ends when opened: three messages after this chat message, or just after this mail.
-    pub before: PageCursor,
-    pub at: Ms,
-    pub text: PeerText,
-    pub copied_from: Option<CopySource>,
-}
-
-/// A cache of the shown conversation's message bodies, by ID and time of last change. Fetching a
-/// body costs one call.
-pub type MessageBodyCache = HashMap<(Ulid, Ms), Vec<DisplayedBody>>;
+/// A cache of the shown conversation's messages, by ID and time of last change. Fetching one
+/// costs one or two calls.
+pub type MessageBodyCache = HashMap<(Ulid, Ms), (Vec<DisplayedBody>, ExchangeMessage)>;
 
 /// The number of messages in a page.
 pub const PAGE: u64 = 50;
@@ -149,10 +145,38 @@ impl DisplayedBody {
         body
     }
 
-    fn of_mail(message: &A2aObject) -> Self {
-        let mut body = Self::of(message);
-        body.text = question::with_short_commit(&body.text);
-        body
+    fn of_mail(message: &A2aObject, author: MessageAuthor) -> Self {
+        let body = Self::of(message);
+        Self { author, text: question::with_short_commit(&body.text), ..body }
+    }
+
+    /// Returns a task's request, or one of its follow-ups.
+    pub(crate) fn of_task_request(task: &TaskRecord, message: &A2aObject) -> Self {
+        let author = match (task.role, &task.peer.agent) {
+            (TaskRole::Requester, _) if task.session.as_str() == MAILBOX => MessageAuthor::You,
+            (TaskRole::Executor, Some(agent)) if agent.as_str() == MAILBOX => {
+                MessageAuthor::Colleague(task.peer.person.clone())
+            }
+            _ => MessageAuthor::Agent,
+        };
+        Self { author, ..Self::of(message) }
+    }
+
+    /// Returns a task's status message, which is the answer if a person gave that.
+    pub fn of_task_status(task: &TaskRecord) -> Option<Self> {
+        let message = task.status.message.as_ref()?;
+        let author = match task.role {
+            _ if !message.is_persons_answer() => MessageAuthor::Agent,
+            TaskRole::Requester => MessageAuthor::Colleague(task.peer.person.clone()),
+            TaskRole::Executor => MessageAuthor::You,
+        };
+        Some(Self { role: DisplayedBodyKind::Status, author, ..Self::of(message) })
+    }
+
+    /// Returns the heading of a task's status message.
+    pub fn status_heading(&self, names: &DisplayNames) -> String {
+        let name = self.author.person_name(names);
+        name.map_or("Status".to_owned(), |name| format!("Answer from {name}"))
     }
 
     pub fn of(message: &A2aObject) -> Self {
@@ -167,6 +191,7 @@ impl DisplayedBody {
             });
         Self {
             role: DisplayedBodyKind::Message,
+            author: MessageAuthor::Agent,
             is_cut: text.len() < full_text.len(),
             text,
             attachments: attachments.collect(),
@@ -205,7 +230,7 @@ pub async fn load(
             let page = ContentRequest::Thread { thread: thread.clone(), before: None, pages: 1 };
             let mut content = Box::pin(load(client, place, &page, bodies)).await?;
             if let LoadedContent::Mail { entries, .. } = &mut content
-                && let Some(index) = entries.iter().position(|(entry, _)| entry.cursor().id == *id)
+                && let Some(index) = entries.iter().position(|shown| shown.entry.cursor().id == *id)
             {
                 *entries = vec![entries.swap_remove(index)];
             }
@@ -323,20 +348,21 @@ pub async fn load_agent_mail(
     }
     show_approved_as_delivered(client, &mut listed_entries).await;
 
+    let reader = ExchangeReader::new(client);
     let mut cached_bodies = std::mem::take(bodies);
     let mut entries = Vec::new();
     for entry in listed_entries {
         let key = (entry.cursor().id, entry.changed_at());
-        let entry_bodies = match cached_bodies.remove(&key).or_else(|| bodies.get(&key).cloned()) {
+        let loaded = match cached_bodies.remove(&key).or_else(|| bodies.get(&key).cloned()) {
             Some(found) => found,
-            None => match load_bodies(client, &entry).await {
+            None => match load_bodies(client, &reader, &entry).await {
                 // It was deleted after it was listed.
-                Err(error) if error.code() == Code::NotFound => Vec::new(),
+                Err(error) if error.code() == Code::NotFound => Default::default(),
                 found => found?,
             },
         };
-        bodies.insert(key, entry_bodies.clone());
-        entries.push((entry, entry_bodies));
+        bodies.insert(key, loaded.clone());
+        entries.push(ConversationEntry { entry, bodies: loaded.0, message: loaded.1 });
     }
     Ok(LoadedContent::Mail { entries, more: has_more })
 }
@@ -344,92 +370,29 @@ pub async fn load_agent_mail(
 /// Loads a message, or a task's request, first artifacts and status message.
 async fn load_bodies(
     client: &Client,
+    reader: &ExchangeReader<'_>,
     entry: &ConvEntry,
-) -> Result<Vec<DisplayedBody>, ClientError> {
+) -> Result<(Vec<DisplayedBody>, ExchangeMessage), ClientError> {
     Ok(match *entry {
         ConvEntry::Mail { id, .. } => {
             let mail = client.call::<call::AgentsMessage>(&OneMessage { id }).await?;
-            let question = load_question(client, &mail).await;
-            let body = mail.message.as_ref().map(DisplayedBody::of_mail);
-            question.into_iter().chain(body).collect()
+            let message = reader.describe(&mail).await?;
+            let body =
+                mail.message.map(|kept| DisplayedBody::of_mail(&kept, message.author.clone()));
+            (Vec::from_iter(body), message)
         }
         ConvEntry::Task { id, .. } => {
             let task = load_task(client, id).await?;
-            let body = |role| move |object| DisplayedBody { role, ..DisplayedBody::of(object) };
-            let results = task.artifacts.iter().take(RESULTS).map(body(DisplayedBodyKind::Result));
-            let status = task.status.message.as_ref().map(body(DisplayedBodyKind::Status));
-            [DisplayedBody::of(&task.request)].into_iter().chain(results).chain(status).collect()
+            let results = task.artifacts.iter().take(RESULTS).map(|artifact| DisplayedBody {
+                role: DisplayedBodyKind::Result,
+                ..DisplayedBody::of(artifact)
+            });
+            let request = DisplayedBody::of_task_request(&task, &task.request);
+            let bodies =
+                [request].into_iter().chain(results).chain(DisplayedBody::of_task_status(&task));
+            (bodies.collect(), ExchangeMessage::default())
         }
     })
-}
-
-/// Loads the question that an answer to or from the person's mailbox replies to.
-async fn load_question(client: &Client, answer: &HeldMail) -> Option<DisplayedBody> {
-    if answer.session.as_str() != MAILBOX {
-        return None;
-    }
-    let id = answer.reply_to?;
-    let asked = client.call::<call::AgentsMessage>(&OneMessage { id }).await.ok()?;
-    // The sender chooses `replyTo`, and must not borrow another conversation's question.
-    if asked.peer.person != answer.peer.person || asked.direction == answer.direction {
-        return None;
-    }
-
-    let text = question::summarise(&asked.message?.text());
-    Some(DisplayedBody {
-        role: DisplayedBodyKind::Question,
-        text,
-        is_cut: false,
-        attachments: Vec::new(),
-    })
-}
-
-/// Searches chat messages and agents' mail. The newest hit comes first.
-pub async fn search(
-    client: &Client,
-    query: Str<1, 256>,
-) -> Result<Vec<MessageSearchHit>, ClientError> {
-    let limit = Count::clamped(PAGE);
-    let chat_search_params =
-        Search { query: query.clone(), conversation: None, limit, copies: true };
-    let lines =
-        client.call::<call::Search>(&chat_search_params).await?.hits.into_iter().map(|line| {
-            MessageSearchHit {
-                before: PageCursor::Line(line.seq),
-                at: line.at,
-                thread: ConversationRef::Room(line.conversation),
-                text: line.text,
-                copied_from: line.copied_from,
-            }
-        });
-    let mut hits: Vec<MessageSearchHit> = lines.collect();
-    let mut mail_search_params = SearchMail { query, with: None, since: None, cursor: None, limit };
-    let mut mail_hits = Vec::new();
-    while mail_hits.len() < limit.as_usize() {
-        let page = client.call::<call::MailSearch>(&mail_search_params).await?;
-        mail_hits.extend(page.hits);
-        mail_search_params.cursor = page.cursor.and_then(|cursor| Str::new(cursor).ok());
-        if mail_search_params.cursor.is_none() {
-            break;
-        }
-    }
-    // Mail between two sessions of this device is found on both sides. Keep the person's side.
-    mail_hits.sort_by_key(|mail| (mail.id, mail.session.as_str() != MAILBOX));
-    mail_hits.dedup_by_key(|mail| mail.id);
-    hits.extend(mail_hits.into_iter().filter_map(|mail| {
-        let session = mail.session;
-        let person = mail.peer.person;
-        let agent = mail.peer.agent?;
-        Some(MessageSearchHit {
-            thread: ConversationRef::Mail { session, person, agent },
-            before: PageCursor::Entry(EntryCursor { at: mail.at.plus(1), id: mail.id }),
-            at: mail.at,
-            text: mail.excerpt?,
-            copied_from: None,
-        })
-    }));
-    hits.sort_by_key(|hit| std::cmp::Reverse(hit.at));
-    Ok(hits)
 }
 
 /// Corrects the stage of approved mail for display. It stays `held` in the daemon until its agent gets it.

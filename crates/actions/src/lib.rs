@@ -5,7 +5,8 @@
 //! # Seeing
 //! [`feed`] follows the daemon and yields an [`overview`]; [`local`] adds what only files and git know. [`needs`] finds
 //! what waits for the person, [`worker_rows`] lists the workers, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
-//! [`detail`] describes a request, a prompt, a task or an agent, with its choices.
+//! [`detail`] describes a request, a prompt, a task or an agent, with its choices. [`exchange`] says who wrote a message, what it
+//! answers, and what a reply to it is. [`search`] finds messages.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
@@ -23,8 +24,8 @@ pub mod chat_text;
 pub mod content;
 pub mod detail;
 pub mod draft;
+pub mod exchange;
 pub mod feed;
-pub mod follow_up;
 mod forge;
 pub mod local;
 pub mod lossless_text;
@@ -42,6 +43,7 @@ pub mod question;
 mod released;
 pub mod request_text;
 pub mod review;
+pub mod search;
 pub mod shares_file;
 pub mod spelling;
 pub mod team_repair;

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::{Address, PersonId, SessionAddress, SessionName};
-use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
+use messaging_ipc::shapes::{ConvEntry, Direction, PeerRef, TaskListItem, TaskRole};
 
-use crate::content::ConversationRef;
+use crate::content::{ConversationEntry, ConversationRef};
 use crate::overview::{DeviceOverview, MAILBOX};
 
 pub fn format_address(overview: &DeviceOverview, address: &SessionAddress) -> String {
@@ -72,6 +72,20 @@ pub fn format_author(overview: &DeviceOverview, peer: &PeerRef) -> String {
     } else {
         format_peer(overview, peer)
     }
+}
+
+/// Names who wrote a message or a task's request in a conversation of `session`.
+pub fn format_entry_author(
+    overview: &DeviceOverview,
+    session: &SessionName,
+    shown: &ConversationEntry,
+) -> String {
+    let (ConvEntry::Mail { direction, peer, .. } | ConvEntry::Task { direction, peer, .. }) =
+        &shown.entry;
+    shown.message.author.person_name(&overview.names).unwrap_or_else(|| match direction {
+        Direction::Out => overview.own_session_name(session),
+        Direction::In => format_author(overview, peer),
+    })
 }
 
 /// Names a task's requester and its executor.

@@ -13,6 +13,16 @@ pub fn safe_line(text: &str) -> String {
     terminal_safe(text).replace('\n', "⏎")
 }
 
+/// Writes out control and invisible characters like [`terminal_safe`], but keeps tabs.
+pub fn safe_with_tabs(text: &str) -> String {
+    let mut pieces = text.split('\t');
+    let first = terminal_safe(pieces.next().unwrap_or_default());
+    // The space keeps a byte-order mark from being dropped as the start of a text.
+    pieces.fold(first, |safe, piece| {
+        safe + &terminal_safe(&format!(" {piece}")).replacen(' ', "\t", 1)
+    })
+}
+
 /// Replaces each tab by four spaces.
 pub fn expand_tabs(text: &str) -> String {
     text.replace('\t', "    ")

@@ -20,6 +20,6 @@ mod tests;
 
 pub use error::DraftError;
 pub use job::{DraftJob, RUNS_FOLDER, runs_folder};
-pub use plan::{DraftEnvironment, DraftPlan, visible_text};
+pub use plan::{DraftEnvironment, DraftPlan};
 pub use question::{DraftAgent, DraftQuestion};
 pub use search::StorySearch;

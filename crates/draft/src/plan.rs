@@ -283,7 +283,7 @@ impl DraftPlan {
 
 /// Removes or escapes whatever a terminal would not show, because a model could hide text there.
 #[must_use]
-pub fn visible_text(text: &str) -> String {
+fn visible_text(text: &str) -> String {
     let text = terminal_safe(text);
     let mut lines: Vec<_> = text.trim().lines().map(str::trim_end).collect();
     lines.dedup_by(|line, previous| line.is_empty() && previous.is_empty());

@@ -6,10 +6,11 @@ mod review;
 
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::content::{
-    ContentRequest, ConversationRef, DiffRequest, LoadedContent, MessageSearchHit, PAGE,
+    ContentRequest, ConversationRef, DiffRequest, LoadedContent, PAGE,
 };
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::WorkerReviewStep;
+use messaging_actions::search::{MORE_HITS, MessageSearchHit};
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::time::{Mono, Ms, Now};
@@ -168,9 +169,9 @@ impl TuiApp {
                 self.show_loaded_file();
             }
             TuiBackendUpdate::Content(..) => {}
-            TuiBackendUpdate::Found(query, hits) => {
-                self.found = Some((query, hits));
-                self.flash = None;
+            TuiBackendUpdate::Found(query, results) => {
+                self.found = Some((query, results.hits));
+                self.flash = results.more.then(|| (MORE_HITS.to_owned(), WARN));
                 self.switch_tab(TuiTab::Conversations);
                 self.lists_mut().move_selection(isize::MIN);
                 self.show_selection();

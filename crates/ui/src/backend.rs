@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use messaging_actions::action::{AttachmentSource, UserAction};
 use messaging_actions::calls::{self, ActionError, INVALID, check_limit};
-use messaging_actions::content::{
-    self, ContentRequest, LoadedContent, MessageBodyCache, MessageSearchHit,
-};
+use messaging_actions::content::{self, ContentRequest, LoadedContent, MessageBodyCache};
 use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::feed::OverviewFeed;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::review::{WorkerReviewOutcome, WorkerReviewStep, WorkerReviewer};
+use messaging_actions::search::{self, MessageSearchResults};
 use messaging_actions::{wording, workers};
 use messaging_client::{Client, ClientError, Place, Socket};
 use messaging_core::code::Code;
@@ -42,7 +41,7 @@ pub(crate) enum TuiBackendUpdate {
     Away(String),
     /// The content or the reason why it is missing, with the names of its authors.
     Content(ContentRequest, Result<LoadedContent, String>, DisplayNames),
-    Found(String, Vec<MessageSearchHit>),
+    Found(String, MessageSearchResults),
     /// The first action needs a yes to this question, and continues as the second.
     Ask(UserAction, String, UserAction),
     /// An action succeeded. An empty text shows no message.
@@ -255,7 +254,7 @@ impl TuiActionRunner {
                     check_limit(Str::new(text.clone()), "the search has more than 256 characters")?;
                 return Ok(TuiBackendUpdate::Found(
                     text.clone(),
-                    content::search(client, query).await?,
+                    search::search(client, query).await?,
                 ));
             }
             UserAction::Tau(address, answer) => self

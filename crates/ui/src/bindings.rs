@@ -7,7 +7,8 @@ use std::path::PathBuf;
 use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
 use messaging_actions::content::{ContentRequest, ConversationRef, LoadedContent};
 use messaging_actions::detail::DetailChoice;
-use messaging_actions::overview::{DeviceOverview, MAILBOX, thread_of};
+use messaging_actions::exchange::{MessageRole, reply_heading};
+use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::shapes::ConvEntry;
@@ -205,9 +206,17 @@ fn conversation_bindings(
         ConversationRef::Room(room) => {
             let name = overview.conversation_title(thread);
             let destination_for = |thread| MessageDestination::Room { room: room.clone(), thread };
-            let reply = message.map(|id| reply_binding(&name, destination_for(Some(id))));
-            let has_files = |id: &Ulid| matches!(content, Some(LoadedContent::Lines { lines, .. }) if lines.iter().any(|line| line.id == *id && !line.files.is_empty()));
-            let save = message.filter(has_files).map(|id| save(AttachmentSource::Line(id)));
+            let lines = match content {
+                Some(LoadedContent::Lines { lines, .. }) => &lines[..],
+                _ => &[],
+            };
+            let selected = lines.iter().find(|line| Some(line.id) == message);
+            let reply = selected.map(|line| {
+                let heading = reply_heading(MessageRole::Note, &name, line.text.as_untrusted());
+                reply_binding(heading, destination_for(Some(line.id)))
+            });
+            let with_files = selected.filter(|line| !line.files.is_empty());
+            let save = with_files.map(|line| save(AttachmentSource::Line(line.id)));
             return [write(&name, destination_for(None))]
                 .into_iter()
                 .chain(reply)
@@ -220,41 +229,35 @@ fn conversation_bindings(
         Some(LoadedContent::Mail { entries, .. }) => &entries[..],
         _ => &[],
     };
-    let mut entries = entries.iter().map(|(entry, _)| entry);
-    let selected = entries.clone().find(|entry| Some(entry.cursor().id) == message);
+    let selected = entries.iter().find(|shown| Some(shown.entry.cursor().id) == message);
 
     let mut keys = Vec::new();
     if session.as_str() == MAILBOX {
-        // Use the address from a message, because it names the device and the conversation does
-        // not.
-        let address = |entry: Option<&ConvEntry>| match entry
-            .and_then(|entry| entry.peer().address.as_ref())
-        {
-            Some(address) => address.to_string(),
-            None => format!("{person}/{agent}"),
-        };
-        let name = overview.agent_name(person, agent);
         let ended_worker = overview.waiting.iter().find(|ended| ended.record.handle() == *agent);
-        keys.push(match ended_worker {
-            Some(_) if overview.is_me(person) => agents::follow_up_binding(agent.clone()),
-            _ => write(&name, to_agent(&address(entries.next_back()), None)),
+        keys.push(match (ended_worker, overview.implied_answer(thread)) {
+            (Some(_), _) if overview.is_me(person) => agents::follow_up_binding(agent.clone()),
+            (_, Some(answer)) => KeyBinding {
+                key: 'i',
+                label: "write",
+                ..reply_binding(answer.heading, answer.destination)
+            },
+            _ => {
+                // Use the address from a message, because it names the device and the conversation does not.
+                let address = entries.last().and_then(|shown| shown.entry.peer().address.as_ref());
+                let address = address.map_or(format!("{person}/{agent}"), ToString::to_string);
+                write(&overview.agent_name(person, agent), to_agent(&address))
+            }
         });
-        if let Some(&ConvEntry::Mail { id, .. }) = selected {
-            keys.push(reply_binding(&name, to_agent(&address(selected), Some(id))));
-        } else if let Some(question) = overview
-            .attention
-            .questions
-            .iter()
-            .find(|item| thread_of(item).as_ref() == Some(thread))
-        {
-            let address = question.from.address.as_ref().map_or(address(None), ToString::to_string);
-            keys.insert(0, reply_binding(&name, to_agent(&address, Some(question.id))));
+        if let Some(reply) = selected.and_then(|shown| overview.reply_target(shown)) {
+            keys.push(reply_binding(reply.heading, reply.destination));
+        } else if let Some(answer) = overview.newest_question(thread) {
+            keys.insert(0, reply_binding(answer.heading, answer.destination));
         }
     } else {
         // The person cannot speak as their agent, but can write to it.
         keys.extend(write_to_own(overview, session));
     }
-    keys.extend(selected.map(|entry| match *entry {
+    keys.extend(selected.map(|shown| match shown.entry {
         ConvEntry::Mail { id, .. } => save(AttachmentSource::Mail(id)),
         ConvEntry::Task { id, .. } => save(AttachmentSource::Task(id)),
     }));
@@ -265,8 +268,8 @@ fn bind(key: char, label: &'static str, intent: KeyAction) -> KeyBinding {
     KeyBinding { key, label, intent }
 }
 
-fn to_agent(address: &str, reply_to: Option<Ulid>) -> MessageDestination {
-    MessageDestination::Agent { address: address.to_owned(), reply_to, task: None }
+fn to_agent(address: &str) -> MessageDestination {
+    MessageDestination::Agent { address: address.to_owned(), reply_to: None, task: None }
 }
 
 fn write(name: &str, to: MessageDestination) -> KeyBinding {
@@ -275,11 +278,11 @@ fn write(name: &str, to: MessageDestination) -> KeyBinding {
 
 fn write_to_own(overview: &DeviceOverview, name: &SessionName) -> Option<KeyBinding> {
     let address = overview.directory_entry(name)?.address.as_str();
-    Some(write(name.as_str(), to_agent(address, None)))
+    Some(write(name.as_str(), to_agent(address)))
 }
 
-fn reply_binding(name: &str, to: MessageDestination) -> KeyBinding {
-    bind('r', "reply", KeyAction::Type(format!("Reply to {name}"), InputBoxPurpose::Write(to)))
+fn reply_binding(heading: String, to: MessageDestination) -> KeyBinding {
+    bind('r', "reply", KeyAction::Type(heading, InputBoxPurpose::Write(to)))
 }
 
 fn save(source: AttachmentSource) -> KeyBinding {

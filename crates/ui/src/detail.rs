@@ -7,7 +7,7 @@ mod agents;
 mod chat;
 
 use messaging_actions::content::{
-    ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
+    ConversationEntry, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent,
 };
 use messaging_actions::detail::{DetailBody, FactValue, ItemDetail};
 use messaging_actions::needs::AttentionKind;
@@ -136,8 +136,8 @@ impl<'a> DetailPaneWriter<'a> {
                 | TuiRowSubject::Answer(ConversationRef::Mail { session, .. }, _),
             ) => {
                 self.write_conversation_start(entries.is_empty(), *more);
-                for (entry, bodies) in entries {
-                    self.write_mail(session, entry, bodies);
+                for shown in entries {
+                    self.write_mail(session, shown);
                 }
                 // A single answer scrolls like other text, so a long one is shown from its start.
                 if matches!(subject, TuiRowSubject::Answer(..)) && entries.len() == 1 {
@@ -235,13 +235,11 @@ impl<'a> DetailPaneWriter<'a> {
         }
     }
 
-    fn write_mail(&mut self, session: &SessionName, entry: &ConvEntry, bodies: &[DisplayedBody]) {
+    fn write_mail(&mut self, session: &SessionName, shown: &ConversationEntry) {
+        let ConversationEntry { entry, bodies, message } = shown;
         let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
             *entry;
-        let author = match direction {
-            Direction::Out => self.overview.own_session_name(session),
-            Direction::In => spelling::format_author(self.overview, entry.peer()),
-        };
+        let author = spelling::format_entry_author(self.overview, session, shown);
         let stage = match entry {
             ConvEntry::Mail { stage, code, .. } => {
                 Span::styled(wording::mail_state(*stage, *code), theme::stage_style(*stage))
@@ -253,18 +251,16 @@ impl<'a> DetailPaneWriter<'a> {
         };
         let style = author_style(direction, &entry.peer().person);
         let start_line = self.write_message_header(at, &author, style, stage);
+        if let Some(earlier) = &message.earlier {
+            self.write_earlier_message(&format!("Re: {}", earlier.summary()));
+        }
         for body in bodies {
             match body.role {
                 DisplayedBodyKind::Message => {}
-                DisplayedBodyKind::Question => {
-                    self.write_styled_quote(
-                        &truncate_to_width(&format!("Re: {}", body.text), 2 * self.width),
-                        DIM,
-                    );
-                    continue;
-                }
                 DisplayedBodyKind::Result => self.write_prose("Result:", DIM),
-                DisplayedBodyKind::Status => self.write_prose("Status:", DIM),
+                DisplayedBodyKind::Status => {
+                    self.write_prose(&(body.status_heading(&self.overview.names) + ":"), DIM)
+                }
             }
             self.write_body(body);
         }
@@ -334,6 +330,14 @@ impl<'a> DetailPaneWriter<'a> {
                 messaging_actions::text::wrap_with_prefix(self.width, "Attached: ", "  ", &text);
             self.document.lines.extend(rows.into_iter().map(|row| Line::styled(row, ACCENT)));
         }
+    }
+
+    /// Writes one line of the message that the next text replies to.
+    fn write_earlier_message(&mut self, excerpt: &str) {
+        let excerpt = truncate_to_width(&safe_line(excerpt), self.width.saturating_sub(2));
+        self.document
+            .lines
+            .push(Line::from(vec![Span::styled("┌ ", DIM), Span::styled(excerpt, DIM)]));
     }
 
     /// Writes a peer's text, with a vertical bar before each line.

@@ -24,6 +24,8 @@ impl Default for LineEditor {
     fn default() -> Self {
         let mut area = TextArea::default();
         area.set_cursor_line_style(Style::new());
+        // A terminal that does not mark a paste sends its tabs as keys.
+        area.set_hard_tab_indent(true);
         area.set_wrap_mode(WrapMode::WordOrGlyph);
         Self { area }
     }
@@ -127,6 +129,7 @@ mod tests {
     fn enter_sends_and_the_shells_keys_edit() {
         for (script, sent) in [
             ("Grüße, 世界 👍<enter>", "Grüße, 世界 👍"),
+            ("a<tab>b<enter>", "a\tb"),
             ("helo<left>l<c-j>", "hello"),
             ("one two<c-w>three<enter>", "one three"),
             ("abc<left><c-u><c-e>d<enter>", "cd"),

@@ -1,11 +1,12 @@
 //! Builds the lists of each view, and keeps the selection.
 
-use messaging_actions::content::{ConversationRef, LoadedContent, MessageSearchHit};
+use messaging_actions::content::{ConversationRef, LoadedContent};
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::needs::{
     AgentDisplayState, AttentionItem, AttentionItemSummary, AttentionKind, ExchangePlace,
 };
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview, MAILBOX};
+use messaging_actions::search::MessageSearchHit;
 use messaging_actions::text::safe_line;
 use messaging_actions::time::{self, LocalTimeFormatter};
 use messaging_actions::worker_rows::{self, WorkerRow};

@@ -1,6 +1,8 @@
 // Pairs the browser, follows the computer's state, and sends the person's actions.
 
 import * as draw from "./draw.js"
+import * as seen from "./seen.js"
+import * as unsent from "./unsent.js"
 
 /** @typedef {import("./draw.js").Card} Card */
 /** @typedef {import("./draw.js").Button} Button */
@@ -16,7 +18,8 @@ import * as draw from "./draw.js"
  * @property {import("./draw.js").File[]} files
  * @property {Button[]} verdicts
  * @property {Button[]} sends
- * @property {unknown} read
+ * @property {boolean} moreUnread
+ * @property {string | null} hit
  */
 /**
  * @typedef {object} State
@@ -41,6 +44,8 @@ const TAP_MS = 60_000
 const RETRY_MS = 2_000
 /** How long buttons ignore taps after the cards have moved, so that a tap never allows a prompt that just slid under it. */
 const SETTLE_MS = 600
+/** How often the messages that have been on the screen are reported as read. */
+const REPORT_MS = 500
 const MAX_PAGES = 10
 /** The height, in rows, above which a diff's files are folded, and the rows that a file's title adds. */
 const UNFOLDED_ROWS = 200
@@ -66,8 +71,9 @@ let searchResults = null
 /** The card that a notification was about. */
 let wanted = ""
 let following = new AbortController()
-/** The last send that failed. It may have arrived, so sending it again uses the same key. */
-let unsent = { what: "", key: "" }
+/** The field that the open dialog edits. */
+let dialogField = ""
+let isSending = false
 /** Whether the push subscription was checked since the page came into view. */
 let isPushChecked = false
 let toastTimer = 0
@@ -98,7 +104,8 @@ async function call(name, body, signal, patience = ANSWER_MS) {
   const result = await response.json()
   if (response.ok) return result
   if (response.status === 401 && token === localStorage.getItem("token")) forget()
-  throw response.status < 500 ? new Refused(result.error) : new Error(result.error)
+  // An action that was over the rate says nothing about an earlier try, and can be sent again.
+  throw response.status < 500 && (response.status !== 429 || name !== "act") ? new Refused(result.error) : new Error(result.error)
 }
 
 /** @param {unknown} error */
@@ -106,9 +113,9 @@ const reason = (error) => (error instanceof Refused ? error.message[0]?.toUpperC
 
 function forget() {
   localStorage.clear()
-  sessionStorage.clear()
   state = searchResults = null
-  field("query").value = ""
+  field("query").value = field("text").value = dialogField = ""
+  dialog.close("")
   $("pairing-error").textContent = "This browser is no longer paired."
   follow()
 }
@@ -130,20 +137,20 @@ async function follow() {
         toast("The diff has changed. Read it again.", true)
         $("main").scrollTop = 0
       }
-      // Reach the first unread message before the chat is marked as read.
-      if (next?.detail?.read && next.detail.more && next.detail.messages[0]?.chat?.unread && pages < MAX_PAGES) {
+      const isOpening = !state?.detail
+      // A conversation opens at its first unread message.
+      if (isOpening && next?.detail?.moreUnread && pages < MAX_PAGES) {
         pages += 1
         continue
       }
-      const isOpening = !state?.detail
-      firstNew ||= next?.detail?.messages.find((card) => card.chat?.unread)?.id ?? ""
+      firstNew ||= next?.detail?.messages.find((card) => card.read)?.id ?? ""
       state = next ?? state
       version = state?.version
       setOffline("")
       render()
-      if (isOpening && next?.detail?.read) $("content").querySelector(".new")?.scrollIntoView({ block: "nearest" })
+      if (isOpening) scrollToStart()
+      look()
       if (state && !isPushChecked) checkPush(state.browser).catch(() => (isPushChecked = false))
-      if (next?.detail?.read) call("act", { action: next.detail.read, key: crypto.randomUUID() }).catch(() => {})
     } catch (error) {
       if (signal.aborted) return
       version = null
@@ -152,6 +159,17 @@ async function follow() {
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     }
   }
+}
+
+/** Scrolls a conversation that has just opened to its search hit, or else to its first unread message. */
+function scrollToStart() {
+  const hit = state?.detail?.hit && $("content").querySelector(`[data-id="${CSS.escape(state.detail.hit)}"]`)
+  if (hit) draw.showHit(hit, $("main"), field("query").value)
+  else $("content").querySelector(".new")?.scrollIntoView({ block: "nearest" })
+}
+
+function look() {
+  if (!document.hidden && !dialog.open) seen.look(state?.detail?.messages ?? [], $("main"))
 }
 
 /** @param {string} text */
@@ -188,7 +206,7 @@ function render() {
 
   const main = $("main")
   const fromEnd = main.scrollHeight - main.scrollTop - main.clientHeight
-  if (draw.update($("content"), items())) {
+  if (draw.update($("content"), open ? [...items(), ...unsentItems()] : [...unsentItems(), ...items()])) {
     if (detail?.messages.length && fromEnd < 80) main.scrollTop = main.scrollHeight
     if (!open) settle()
     // The button that had the focus may be gone.
@@ -204,7 +222,7 @@ function render() {
 /** @returns {Item[]} */
 function items() {
   /** @type {(cards: Card[], isMessage: boolean) => Item[]} */
-  const cards = (all, isMessage) => all.map((card) => [card, () => draw.card(card, press, isMessage)])
+  const cards = (all, isMessage) => all.map((card) => [{ ...card, read: null }, () => draw.card(card, press, isMessage)])
   /** @type {(text: string) => Item[]} */
   const empty = (text) => [[text, () => draw.element("p", "empty", text)]]
   if (!state) return []
@@ -236,6 +254,92 @@ function items() {
   if (files.length) all.push([files, () => draw.fileList(files, areFolded)])
   for (const file of files) all.push([file, () => draw.file(file, areFolded)])
   return all.length ? all : empty("No messages yet.")
+}
+
+/**
+ * Lists the texts that were typed in the open view and not sent. "Needs you" lists all, because their view may be gone.
+ *
+ * @returns {Item[]}
+ */
+function unsentItems() {
+  /** @param {unsent.Draft} typed */
+  const isListed = (typed) => (open ? typed.open === open : tab === "needs")
+  /** @param {unsent.Draft} typed */
+  const hasLink = (typed) => typed.open !== open
+  /** @type {(typed: unsent.Draft, change: () => void) => () => void} */
+  const thenRefill = (typed, change) => () => {
+    change()
+    refill(typed.field)
+  }
+
+  /** @type {Item[]} */
+  const listed = []
+  for (const typed of unsent.drafts().filter(isListed)) {
+    if (!typed.failure && (typed.field === open || typed.field === dialogField)) continue
+    const status = typed.failure ? { text: "given back", tone: "bad" } : { text: "not sent", tone: "plain" }
+    const discard = thenRefill(typed, () => unsent.discard(typed.field))
+    listed.push([[typed, open], () => draw.unsent(typed, status, typed.failure ?? "", [["Discard", discard]], hasLink(typed))])
+  }
+  for (const typed of unsent.outbox().filter(isListed)) {
+    const status = { text: "waiting for your computer", tone: "warn" }
+    const stop = thenRefill(typed, () => unsent.giveBack(typed, unsent.UNCONFIRMED))
+    listed.push([[typed.key, open], () => draw.unsent(typed, status, "", [["Stop trying", stop]], hasLink(typed))])
+  }
+  return listed
+}
+
+/**
+ * Shows a field's stored text, after something other than typing has changed it.
+ *
+ * @param {string} name
+ */
+function refill(name) {
+  const text = unsent.draft(name)?.text ?? ""
+  if (name === open) field("text").value = text
+  if (name === dialogField) field("reason").value = text
+  render()
+}
+
+/**
+ * Sends a typed text, now or when the computer can be reached again.
+ *
+ * @param {Omit<unsent.Draft, "at">} typed
+ * @param {object} action
+ */
+function send(typed, action) {
+  // An earlier "Sent" must not seem to be about this text.
+  toast("", false)
+  unsent.queue(typed, action)
+  refill(typed.field)
+  sendOutbox()
+}
+
+/** Sends the waiting texts in order, and stops at the first whose outcome is unknown. */
+async function sendOutbox() {
+  if (isSending) return
+  isSending = true
+  /** @param {object} body */
+  const post = (body) =>
+    call("act", body).catch((error) => {
+      if (error instanceof Refused) return { refusal: reason(error) }
+      throw error
+    })
+  try {
+    for (let [next] = unsent.outbox(); next; [next] = unsent.outbox()) {
+      const outcome = await unsent.deliver(next, post)
+      if ("done" in outcome) {
+        toast(outcome.done, false)
+        render()
+      } else {
+        toast(outcome.failure, true)
+        refill(next.field)
+      }
+    }
+  } catch {
+    setTimeout(sendOutbox, RETRY_MS)
+  } finally {
+    isSending = false
+  }
 }
 
 function settle() {
@@ -280,51 +384,55 @@ async function attempt(button, work) {
 /**
  * Asks a button's question. Resolves to the typed text, or to null if the person goes back.
  *
- * @param {Pick<Button, "label" | "tone" | "confirm" | "input">} button
+ * @param {Pick<Button, "label" | "tone" | "confirm" | "input" | "text">} button
+ * @param {string} name the field under which the text is kept until it is sent, also after going back
  * @returns {Promise<string | null>}
  */
-function confirm(button, draft = "") {
+function confirm(button, name = "") {
+  const label = button.input ?? ""
+  const view = open
+  dialogField = label && name
+  field("reason").oninput = () => unsent.save({ field: name, text: field("reason").value, label, open: view })
   $("question").textContent = button.confirm ?? ""
   $("reason-label").textContent = button.input ?? ""
   $("reason-label").hidden = $("reason").hidden = !button.input
   $("yes").textContent = ["Write an answer", "Edit"].includes(button.label) ? "Send" : button.label
   $("yes").className = button.tone
-  field("reason").value = draft
+  field("reason").value = label && (unsent.draft(name)?.text ?? button.text ?? "")
   dialog.returnValue = ""
   dialog.showModal()
-  return new Promise((resolve) => (dialog.onclose = () => resolve(dialog.returnValue ? field("reason").value : null)))
+  return new Promise((resolve) => {
+    dialog.onclose = () => {
+      dialogField = ""
+      resolve(dialog.returnValue ? field("reason").value : null)
+    }
+  })
 }
 
 /** @type {import("./draw.js").Press} */
 async function press(button, element) {
-  if (element.ariaDisabled) return
-  // A typed text is kept until it is sent, also after going back.
-  const draft = JSON.stringify(button.action)
-  field("reason").oninput = () => sessionStorage.setItem(draft, field("reason").value)
-  const text = button.confirm ? await confirm(button, sessionStorage.getItem(draft) ?? button.text ?? "") : ""
-  field("reason").oninput = null
-  if (text === null) return
+  const { action, input } = button
+  if (element.ariaDisabled || !action) return
+  const name = JSON.stringify(action)
+  const view = open
+  const text = button.confirm ? await confirm(button, name) : ""
+  if (text === null) return render()
+  if (text && input) return send({ field: name, text, label: input, open: view }, action)
   element.ariaDisabled = null
-  if (await attempt(element, () => act(button.action, text))) {
-    sessionStorage.removeItem(draft)
-  } else if (text) {
-    // The card may be gone, so the text is shown at once.
-    await press({ ...button, confirm: `Not sent. ${$("toast").textContent}` }, element)
-  }
+  await attempt(element, () => act(action))
 }
 
 /**
  * Runs an action, asks the questions that it returns, and saves a file that it returns.
  *
- * @param {unknown} action
- * @param {string} text
+ * @param {object} action
  */
-async function act(action, text) {
-  let reply = await call("act", { action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
+async function act(action) {
+  let reply = await call("act", { action, key: crypto.randomUUID() }, undefined, REVIEW_MS)
   while (reply.ask) {
     if ((await confirm(reply.ask)) === null) return { done: "" }
     toast("Working…", false)
-    reply = await call("act", { action: reply.ask.action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
+    reply = await call("act", { action: reply.ask.action, key: crypto.randomUUID() }, undefined, REVIEW_MS)
   }
   if (!reply.file) return reply
 
@@ -350,14 +458,13 @@ async function decide(button, element) {
     while (reply.ask) {
       const { ask } = reply
       toast("", false)
-      const text = ask.confirm ? await confirm(ask, sessionStorage.getItem(review) ?? "") : ""
-      if (ask.input) sessionStorage.setItem(review, field("reason").value)
+      const text = ask.confirm ? await confirm(ask, review) : ""
       if (text === null) return { done: "" }
       toast("Working…", false)
       reply = await call("act", { action: ask.action, text, key: crypto.randomUUID() }, undefined, REVIEW_MS)
     }
 
-    sessionStorage.removeItem(review)
+    unsent.discard(review)
     if (open === review) {
       history.replaceState(null, "", "#needs")
       route()
@@ -369,17 +476,15 @@ async function decide(button, element) {
 }
 
 /** @type {import("./draw.js").Press} */
-async function sendText({ action }, element) {
-  const text = field("text").value
-  const to = open
-  const what = JSON.stringify([action, text])
-  if (unsent.what !== what) unsent = { what, key: crypto.randomUUID() }
-  if (!(await attempt(element, () => call("act", { action, text, key: unsent.key })))) return
-  unsent = { what: "", key: "" }
-  if (sessionStorage.getItem(to) === text) sessionStorage.removeItem(to)
-  field("text").value = sessionStorage.getItem(open) ?? ""
+async function sendText(button) {
+  const typed = typedMessage()
+  if (!typed.text.trim() || !button.action) return toast("The text is empty.", true)
+  if (button.confirm && (await confirm(button)) === null) return
+  send(typed, button.action)
   $("main").scrollTop = $("main").scrollHeight
 }
+
+const typedMessage = () => ({ field: open, text: field("text").value, label: "Your message", open })
 
 async function search() {
   const query = field("query").value.trim()
@@ -499,7 +604,7 @@ function route() {
   firstNew = ""
   toast("", false)
   if (state) state.detail = null
-  field("text").value = sessionStorage.getItem(open) ?? ""
+  field("text").value = unsent.draft(open)?.text ?? ""
   $("main").scrollTop = 0
   $("title").focus()
   follow()
@@ -514,7 +619,8 @@ $("search").onsubmit = (event) => {
   search()
 }
 $("query").oninput = () => field("query").value || search()
-$("text").oninput = () => sessionStorage.setItem(open, field("text").value)
+$("text").oninput = () => unsent.save(typedMessage())
+$("main").onscroll = look
 $("back").onclick = () => (history.length > 1 ? history.back() : location.assign(`#${tab}`))
 $("no").onclick = () => dialog.close("")
 $("yes").onclick = () => dialog.close("yes")
@@ -538,5 +644,11 @@ navigator.serviceWorker?.addEventListener("message", (event) => {
   caches.delete("tap")
 })
 navigator.serviceWorker?.startMessages()
+setInterval(() => {
+  // A message also comes into view when a dialog or the keyboard goes away.
+  look()
+  seen.report((read) => call("act", { action: { read }, key: crypto.randomUUID() }))
+}, REPORT_MS)
 route()
 openTapped()
+sendOutbox()

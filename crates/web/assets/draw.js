@@ -1,7 +1,7 @@
 // Turns the server's views (crates/web/src/page.rs) into elements. Every text becomes a text node.
 
 /** @typedef {{text: string, tone: string}} Tag */
-/** @typedef {{label: string, action: unknown, tone: string, confirm?: string | null, input?: string | null, text?: string}} Button */
+/** @typedef {{label: string, action: object | null, tone: string, confirm?: string | null, input?: string | null, text?: string}} Button */
 /** @typedef {string | [keyof typeof MARKDOWN | "link" | number, Prose[]]} Prose */
 /** @typedef {{name: string, notes: string[], lines: string[]}} File */
 /**
@@ -16,12 +16,14 @@
  * @property {[string, Prose][]} texts
  * @property {boolean} code
  * @property {boolean} mine
- * @property {{colour: number | null, copy: string | null, late: string | null, quote: string | null, unread: boolean}} [chat]
+ * @property {{colour: number | null, copy: string | null, late: string | null}} [chat]
+ * @property {string} [quote]
+ * @property {unknown} [read]
  * @property {Button[]} buttons
  * @property {object | null} open
  */
 /** @typedef {{title: string, note: string, tag: Tag | null, at: number | null, open: unknown}} Row */
-/** @typedef {{title: string, empty: string, rows: Row[]}} Section */
+/** @typedef {{title: string, empty: string, note?: string | null, rows: Row[]}} Section */
 /** @typedef {(button: Button, element: HTMLElement) => void} Press */
 
 /** The only elements that a model's text can make, besides links. */
@@ -184,7 +186,7 @@ export function card(of, press, isMessage) {
     "article",
     classes.filter(Boolean).join(" "),
     // Above the author, where no message text can be.
-    of.chat?.quote ? element("p", "quote note", of.chat.quote) : null,
+    of.quote ? element("p", "quote note", of.quote) : null,
     top,
     isMessage ? null : title,
     ...texts,
@@ -199,6 +201,50 @@ export function card(of, press, isMessage) {
   return made
 }
 
+/**
+ * Draws a typed text that the computer has not confirmed.
+ *
+ * @param {import("./unsent.js").Draft} of
+ * @param {Tag} status
+ * @param {string} note
+ * @param {[string, () => void][]} choices
+ * @param {boolean} hasLink whether it links to the view in which it was typed
+ */
+export function unsent(of, status, note, choices, hasLink) {
+  const buttons = choices.map(([label, choose]) => button({ label, action: null, tone: "plain" }, (_, made) => made.ariaDisabled || choose()))
+  return element(
+    "article",
+    "unsent",
+    element("div", "top", element("h2", "", of.label), tag(status), time(of.at, true)),
+    element("div", "text", of.text),
+    note ? element("p", "warning", note) : null,
+    element("div", "buttons", ...buttons, hasLink ? link(JSON.parse(of.open), "more", "Open") : null),
+  )
+}
+
+/**
+ * Marks the card that a search has found, and scrolls to the first of the query's words in it.
+ *
+ * @param {Element} found
+ * @param {Element} view the element that scrolls
+ * @param {string} query
+ */
+export function showHit(found, view, query) {
+  found.classList.add("hit")
+  found.scrollIntoView({ block: "start" })
+  const word = query.trim().toLowerCase().split(/\s+/)[0] ?? ""
+  const texts = document.createTreeWalker(found.querySelector(".text") ?? found, NodeFilter.SHOW_TEXT)
+  for (let text = texts.nextNode(); text instanceof Text; text = texts.nextNode()) {
+    const at = text.data.toLowerCase().indexOf(word)
+    if (at < 0) continue
+    const range = new Range()
+    range.setStart(text, Math.min(at, text.length))
+    const below = range.getBoundingClientRect().top - view.getBoundingClientRect().top
+    view.scrollTop += Math.max(0, below - view.clientHeight / 2)
+    return
+  }
+}
+
 /** @param {Section} of */
 export function section(of) {
   const rows = of.rows.map((row) => {
@@ -207,7 +253,7 @@ export function section(of) {
     return element("li", "", link(row.open, "", words, tag(row.tag), time(row.at)))
   })
   const list = rows.length ? element("ul", "rows", ...rows) : element("p", "empty", of.empty)
-  return element("section", "", element("h2", "", of.title), list)
+  return element("section", "", element("h2", "", of.title), of.note ? element("p", "note warning", of.note) : null, list)
 }
 
 /** @type {WeakMap<Element, string>} */

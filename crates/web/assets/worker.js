@@ -2,7 +2,7 @@
 
 const worker = /** @type {ServiceWorkerGlobalScope} */ (/** @type {unknown} */ (self))
 const CACHE = "files"
-const FILES = ["/", "/app.css", "/app.js", "/draw.js", "/manifest.json", "/icon.svg", "/icon.png"]
+const FILES = ["/", "/app.css", "/app.js", "/draw.js", "/seen.js", "/unsent.js", "/manifest.json", "/icon.svg", "/icon.png"]
 /** A tunnel to a sleeping computer may never answer. */
 const FETCH_TIMEOUT_MS = 3_000
 

@@ -32,6 +32,7 @@ use crate::page::{
     SharedLocalSource, WebActionRequest, WebDetailTarget, WebPageLoader, WebSearchRequest,
 };
 use crate::push::WebPushSender;
+use crate::recent_answers::RecentAnswers;
 
 /// How long `state` waits for a change. Proxies end an idle request after 30 s or more.
 const POLL: Duration = Duration::from_secs(25);
@@ -88,6 +89,7 @@ pub(crate) struct WebApi {
     /// Unknown callers above their rate wait here in turn.
     queue: Mutex<()>,
     local: Option<SharedLocalSource>,
+    answers: RecentAnswers,
 }
 
 /// What the page shows now.
@@ -114,6 +116,7 @@ impl WebApi {
             buckets: RefCell::default(),
             queue: Mutex::new(()),
             local: local_source,
+            answers: RecentAnswers::default(),
         }
     }
 
@@ -160,7 +163,7 @@ impl WebApi {
         let browser = self.authenticate(&client, &token).await?;
         let result = match name {
             "state" => return self.poll_state(&client, events, &token, parse(body)?).await,
-            "act" => return self.run_action(client, parse(body)?).await,
+            "act" => return self.run_action(client, body).await,
             "search" => return Ok(parse::<WebSearchRequest>(body)?.run(&client).await?),
             "push" => self.set_push(&client, browser.name, parse(body)?).await?,
             "unpair" => {
@@ -173,16 +176,16 @@ impl WebApi {
     }
 
     /// Runs an action in its own task, so that a lost connection cannot stop a merge between its steps.
-    async fn run_action(
-        &self,
-        client: Client,
-        command: WebActionRequest,
-    ) -> Result<Value, WebApiError> {
+    async fn run_action(&self, client: Client, body: &[u8]) -> Result<Value, WebApiError> {
+        let command: WebActionRequest = parse(body)?;
+        let response =
+            if command.is_single_answer() { self.answers.outcome_of(body) } else { Rc::default() };
         let socket_location = self.place.clone();
         let mailbox = self.mailbox.clone();
         let local = self.local.clone();
         let task = tokio::task::spawn_local(async move {
-            let outcome = command.run(&client, socket_location, &mailbox).await;
+            let run = || command.run(&client, socket_location, &mailbox);
+            let outcome = response.get_or_try_init(run).await.cloned();
             if let Some(local) = local {
                 local.lock().await.invalidate();
             }

@@ -28,11 +28,13 @@ const BODY_BYTES: usize = 128 * 1_024;
 const READ_TIME: Duration = Duration::from_secs(10);
 
 /// The page's files: path, media type and content.
-const FILES: [(&str, &str, &[u8]); 8] = [
+const FILES: [(&str, &str, &[u8]); 10] = [
     ("/", "text/html; charset=utf-8", include_bytes!("../assets/index.html")),
     ("/app.css", "text/css; charset=utf-8", include_bytes!("../assets/app.css")),
     ("/app.js", JAVASCRIPT, include_bytes!("../assets/app.js")),
     ("/draw.js", JAVASCRIPT, include_bytes!("../assets/draw.js")),
+    ("/seen.js", JAVASCRIPT, include_bytes!("../assets/seen.js")),
+    ("/unsent.js", JAVASCRIPT, include_bytes!("../assets/unsent.js")),
     ("/worker.js", JAVASCRIPT, include_bytes!("../assets/worker.js")),
     ("/manifest.json", "application/manifest+json", include_bytes!("../assets/manifest.json")),
     ("/icon.svg", "image/svg+xml", include_bytes!("../assets/icon.svg")),

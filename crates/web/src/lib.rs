@@ -14,6 +14,7 @@ mod environment;
 mod http;
 pub mod page;
 mod push;
+mod recent_answers;
 mod settings;
 
 use std::io;

@@ -11,7 +11,9 @@ mod diff;
 mod held_file;
 mod item;
 mod links;
+mod mail;
 mod markdown;
+mod read_marks;
 mod rows;
 mod search;
 mod work;
@@ -25,10 +27,10 @@ use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::local::LocalOverviewSource;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
+use messaging_actions::text::safe_with_tabs;
 use messaging_actions::{spelling, wording};
 use messaging_client::{Client, Place};
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
-use messaging_core::peer_text::terminal_safe;
 use messaging_core::time::Ms;
 use messaging_ipc::call;
 use messaging_ipc::methods::consent::Answer;
@@ -42,6 +44,7 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use markdown::MarkdownNode;
+pub use read_marks::WebReadMark;
 pub(crate) use search::WebSearchRequest;
 pub use work::WebReviewAction;
 
@@ -59,8 +62,8 @@ pub enum WebDetailTarget {
     Task(Ulid),
     /// The work of an ended worker, by its task.
     Review(Ulid),
-    /// A conversation, up to a search hit.
-    Hit(Box<Self>, PageCursor),
+    /// A conversation, up to the search hit with this id.
+    Hit(Box<Self>, PageCursor, Ulid),
 }
 
 impl From<ConversationRef> for WebDetailTarget {
@@ -118,12 +121,8 @@ pub enum WebAction {
     Stop(SessionName),
     /// Continues, merges or discards an ended worker.
     Review(Ulid, Box<WebReviewAction>),
-    /// Marks a chat as read, up to a sequence number.
-    ReadRoom(Room, u64),
-    /// Marks single chat messages as read.
-    ReadLines(Room, Vec<u64>),
-    /// Marks the person's mail as read.
-    ReadMail(Vec<Ulid>),
+    /// Marks the messages that were on the screen as read.
+    Read(Vec<WebReadMark>),
     /// Takes answers and refusals off the person's list.
     DismissOutcomes(Vec<Ulid>),
 }
@@ -152,6 +151,11 @@ enum WebActionResponse {
 }
 
 impl WebActionRequest {
+    /// Whether it sends a text in answer to something that can be answered only once. The daemon has no key for these.
+    pub(crate) const fn is_single_answer(&self) -> bool {
+        matches!(self.action, WebAction::Deny(_) | WebAction::Answer(_) | WebAction::EditHeld(_))
+    }
+
     /// Performs the action as the person, and returns its report or a further question.
     ///
     /// Errors: the daemon's refusal, or git's.
@@ -238,9 +242,12 @@ impl WebActionRequest {
             WebAction::Decline(id) => UserAction::Answer(id, Answer::Decline),
             WebAction::Cancel(id) => UserAction::Cancel(id),
             WebAction::Stop(name) => UserAction::Stop(name),
-            WebAction::ReadRoom(room, up_to) => UserAction::ReadRoom(room, up_to),
-            WebAction::ReadLines(room, seqs) => UserAction::ReadLines(room, seqs),
-            WebAction::ReadMail(ids) => UserAction::ReadMail(ids),
+            WebAction::Read(marks) => {
+                for action in read_marks::to_actions(marks) {
+                    calls::run(client, mailbox, &action).await?;
+                }
+                return Ok(WebActionResponse::Done(String::new()));
+            }
             WebAction::DismissOutcomes(ids) => UserAction::DismissOutcomes(ids),
         };
         calls::run(client, mailbox, &user_action).await.map(WebActionResponse::Done)
@@ -310,7 +317,7 @@ impl WebPageLoader {
 /// Writes out control and invisible characters in every text, as the terminal does.
 fn escape(value: &mut Value) {
     match value {
-        Value::String(text) => *text = terminal_safe(text),
+        Value::String(text) => *text = safe_with_tabs(text),
         Value::Array(items) => {
             for item in items.iter_mut() {
                 escape(item);
@@ -396,20 +403,14 @@ struct WebCard {
     mine: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     chat: Option<chat::WebChatMarks>,
+    /// One line of the message that it replies to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    quote: Option<String>,
+    /// What marks it as read, while it is unread.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    read: Option<WebReadMark>,
     buttons: Vec<WebButton>,
     open: Option<WebDetailTarget>,
-}
-
-impl WebCard {
-    /// Shows its texts as Markdown. A card on which something is approved must stay exact.
-    fn with_markdown(mut self) -> Self {
-        for (_, node) in &mut self.texts {
-            if let MarkdownNode::Text(text) = node {
-                *node = markdown::parse(text);
-            }
-        }
-        self
-    }
 }
 
 #[derive(Serialize)]
@@ -469,6 +470,9 @@ struct WebDetailView {
     verdicts: Vec<WebButton>,
     /// The ways to send a typed text.
     sends: Vec<WebButton>,
-    /// The action that marks the messages as read.
-    read: Option<WebAction>,
+    /// Whether some of the older messages are unread.
+    #[serde(rename = "moreUnread")]
+    more_unread: bool,
+    /// The message that a search has found.
+    hit: Option<Ulid>,
 }

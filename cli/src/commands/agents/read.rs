@@ -17,6 +17,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::{AgentRead, ListAgents, ReadAgent};
 use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::{ConvEntry, EntryCursor};
+use messaging_runtime::program::quoted;
 
 use self::transcript::AgentTranscriptEntry;
 use crate::context::{CliContext, DaemonLink};
@@ -116,7 +117,7 @@ impl AgentsReadArgs {
                 Ok(report(&table))
             }
             AgentRead::Entries { entries, more, .. } => {
-                let full_entries = transcript::fetch_full_entries(&link, entries).await?;
+                let full_entries = transcript::fetch_full_entries(context, &link, entries).await?;
                 if context.prints_for_person() {
                     note_shown_outcomes(context, &link, entries).await;
                 }
@@ -170,7 +171,7 @@ pub(in crate::commands) async fn with_mail_of(
     person: &PersonId,
     mut chat: CliOutput,
 ) -> Result<CliOutput, CliError> {
-    const SHOWN: usize = 10;
+    const SHOWN: u64 = 30;
 
     let link = context.connect().await?;
     let agents = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
@@ -188,26 +189,27 @@ pub(in crate::commands) async fn with_mail_of(
             continue;
         };
         for listed in conversations {
+            params.limit = Count::clamped(SHOWN);
             params.conversation = Some(listed.conversation.clone());
             if matches!(&params.conversation, Some(Conversation::Agent { person: other, .. }) if other == person)
-                && let AgentRead::Entries { entries, .. } =
+                && let AgentRead::Entries { entries, more, .. } =
                     link.call::<call::AgentsRead>(&params).await?
             {
-                let entries = &entries[entries.len().saturating_sub(SHOWN)..];
                 let names = link.fetch_display_names(&entries).await;
-                let text = transcript::render(
-                    &context.screen,
-                    &names,
-                    &transcript::fetch_full_entries(&link, entries).await?,
-                );
-                sections.push((
-                    listed.last_at,
-                    format!(
-                        "{} and {}:\n{text}",
-                        context.screen.format_own_agent(agent),
-                        safe_line(&names.format_conversation(&listed.conversation))
-                    ),
-                ));
+                let with = safe_line(&names.format_conversation(&listed.conversation));
+                let mut text = format!("{} and {with}:\n", context.screen.format_own_agent(agent));
+                let full_entries = transcript::fetch_full_entries(context, &link, &entries).await?;
+                text += &transcript::render(&context.screen, &names, &full_entries);
+                if let Some(EntryCursor { at, id }) =
+                    entries.first().filter(|_| more).map(ConvEntry::cursor)
+                {
+                    text += &format!(
+                        "Older messages are not shown. To see them, run:\n\
+                         messaging agents read {agent} {} --before {at}:{id}\n\n",
+                        quoted(&with)
+                    );
+                }
+                sections.push((listed.last_at, text));
             }
         }
     }

@@ -7,7 +7,6 @@ use messaging_actions::detail::{held_message, send_grant_hint};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
-use messaging_draft::visible_text;
 use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::call;
 use messaging_ipc::methods::answer::AnswerText;
@@ -95,7 +94,8 @@ impl HeldMessage {
     pub(crate) async fn review(&self, context: &CliContext) -> Result<HeldDecision, CliError> {
         let original = self.content.editable.as_ref().map_or("", PeerText::as_untrusted);
         let kept = UnsentAnswer::of(&context.socket_location()?, self.id());
-        let mut edit = kept.as_ref().and_then(UnsentAnswer::load).map(|text| visible_text(&text));
+        let mut edit =
+            kept.as_ref().and_then(UnsentAnswer::load).map(|text| input::sendable_text(&text));
         let menu = [
             Some("[s] send"),
             (!original.is_empty()).then_some("[e] edit"),
@@ -124,7 +124,8 @@ impl HeldMessage {
                 },
                 "e" | "edit" if !original.is_empty() => {
                     let text = input::edit(context, edit.as_deref().unwrap_or(original))?;
-                    edit = Some(visible_text(&text)).filter(|text| text != original.trim());
+                    edit = Some(input::sendable_text(&text))
+                        .filter(|text| text.trim() != original.trim());
                     match (&kept, &edit) {
                         (Some(kept), Some(text)) => drop(kept.save(text)),
                         (Some(kept), None) => kept.delete(),

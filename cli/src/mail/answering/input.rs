@@ -1,6 +1,7 @@
 //! Shows a menu or a text that is about to be sent, and reads what the person types or edits.
 //! Spec: §11 "Answers"
 
+use messaging_actions::text::{expand_tabs, safe_with_tabs};
 use messaging_core::peer_text::terminal_safe;
 use messaging_runtime::files;
 
@@ -25,7 +26,7 @@ pub(super) async fn ask_menu(menu: &str) -> Result<Option<String>, CliError> {
 pub(super) fn show_outgoing_text(context: &CliContext, heading: &str, text: &str) {
     let width = screen::prompt_terminal_width();
     let mut rows = wrap_with_prefix(width, "", "    ", &safe_line(heading));
-    rows.extend(wrap_with_prefix(width, "  | ", "  | ", text));
+    rows.extend(wrap_with_prefix(width, "  | ", "  | ", &expand_tabs(text)));
     context.print_to_stderr(&(rows.join("\n") + "\n"));
     if screen::prompt_terminal_size().is_some_and(|(_, height)| rows.len() + 3 > height) {
         context.print_to_stderr(&format!(
@@ -33,6 +34,13 @@ pub(super) fn show_outgoing_text(context: &CliContext, heading: &str, text: &str
             rows.len()
         ));
     }
+}
+
+/// Returns a typed text as it is shown and sent. Invisible characters are written out, and the blank lines around it dropped.
+pub(super) fn sendable_text(text: &str) -> String {
+    let text = safe_with_tabs(text);
+    let lines = text.trim_end().lines().skip_while(|line| line.trim().is_empty());
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Opens a text in the person's editor. After a failure, which it reports, the text is unchanged.
@@ -67,4 +75,15 @@ pub(super) fn report(context: &CliContext, outcome: &str, cause: &str) {
     let text = format!("{outcome}: {}.", safe_line(cause.trim_end_matches('.')));
     let rows = wrap_with_prefix(screen::prompt_terminal_width(), "", "  ", &text);
     context.print_to_stderr(&(rows.join("\n") + "\n"));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sendable_text_keeps_tabs_and_indentation() {
+        let typed = "\n \n\tmake\tall\n\n\n  b\t\u{feff}\u{1b}\n\n";
+        assert_eq!(sendable_text(typed), "\tmake\tall\n\n\n  b\t[U+FEFF][U+001B]");
+    }
 }

@@ -4,6 +4,7 @@
 use std::borrow::Borrow as _;
 
 use messaging_actions::calls::describe_queued_answer;
+use messaging_actions::exchange::{MessageRole, reply_heading};
 use messaging_actions::wording;
 use messaging_core::code::Code;
 use messaging_core::ids::{Reference, Ulid};
@@ -132,6 +133,12 @@ impl WaitingQuestion {
     /// Describes it in one line.
     pub(crate) fn summary(&self) -> String {
         summarise(&self.asker, self.content.text.as_untrusted())
+    }
+
+    /// Says what an answer to it answers.
+    pub(crate) fn reply_heading(&self) -> String {
+        let summary = messaging_actions::question::summarise(self.content.text.as_untrusted());
+        reply_heading(MessageRole::Question, &self.asker, &summary)
     }
 
     /// Splits its text.

@@ -8,7 +8,7 @@ use std::borrow::Borrow as _;
 use messaging_actions::draft::{self, DraftRequest};
 use messaging_actions::wording;
 use messaging_core::code::Code;
-use messaging_draft::{DraftPlan, visible_text};
+use messaging_draft::DraftPlan;
 use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::methods::held::DraftBasis;
 use messaging_transcripts::ChangeStory;
@@ -256,7 +256,7 @@ async fn review_text(
     mut text: String,
 ) -> Result<Option<CliOutput>, CliError> {
     loop {
-        text = visible_text(&text);
+        text = input::sendable_text(&text);
         if text.is_empty() {
             return Ok(None);
         }

@@ -3,8 +3,13 @@
 
 use std::time::{Duration, Instant};
 
+use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
-use rustyline::{Behavior, Config, DefaultEditor};
+use rustyline::highlight::Highlighter;
+use rustyline::hint::Hinter;
+use rustyline::history::DefaultHistory;
+use rustyline::validate::Validator;
+use rustyline::{Behavior, CompletionType, Config, Context, Editor, Helper};
 
 use crate::error::CliError;
 
@@ -35,11 +40,20 @@ pub(crate) async fn read_paragraphs(mut text: String) -> Result<String, CliError
 }
 
 async fn run(
-    read: impl FnOnce(&mut DefaultEditor) -> Result<String, ReadlineError> + Send + 'static,
+    read: impl FnOnce(&mut Editor<TabInserter, DefaultHistory>) -> Result<String, ReadlineError>
+    + Send
+    + 'static,
 ) -> Result<String, CliError> {
     // Standard output may be a pipe.
-    let config = Config::builder().behavior(Behavior::PreferTerm).build();
-    let task = tokio::task::spawn_blocking(move || read(&mut DefaultEditor::with_config(config)?));
+    let config = Config::builder()
+        .behavior(Behavior::PreferTerm)
+        .completion_type(CompletionType::List)
+        .build();
+    let task = tokio::task::spawn_blocking(move || {
+        let mut editor = Editor::with_config(config)?;
+        editor.set_helper(Some(TabInserter));
+        read(&mut editor)
+    });
     match task.await.unwrap_or_else(|error| Err(std::io::Error::from(error).into())) {
         Err(ReadlineError::Eof | ReadlineError::Interrupted) => Ok(String::new()),
         text => text.map_err(|error| {
@@ -50,3 +64,27 @@ async fn run(
         }),
     }
 }
+
+/// Makes the Tab key insert a tab, which the editor would drop. A terminal that does not mark a paste sends that key.
+struct TabInserter;
+
+impl Completer for TabInserter {
+    type Candidate = String;
+
+    fn complete(
+        &self,
+        _: &str,
+        at: usize,
+        _: &Context<'_>,
+    ) -> rustyline::Result<(usize, Vec<String>)> {
+        Ok((at, vec!["\t".to_owned()]))
+    }
+}
+
+impl Hinter for TabInserter {
+    type Hint = String;
+}
+
+impl Highlighter for TabInserter {}
+impl Validator for TabInserter {}
+impl Helper for TabInserter {}

@@ -20,7 +20,7 @@ pub(crate) fn render_received(
     item: &InboxItem,
     message: &A2aObject,
 ) -> String {
-    let header_text = headers(context, names, item).render(&context.screen);
+    let header_text = headers(context, names, item, message).render(&context.screen);
     let Some(fences) = &context.screen.fences else {
         return header_text + &render_body(&context.screen, message);
     };
@@ -95,9 +95,19 @@ pub(crate) fn injection_warning_names(flags: &[Flag]) -> Option<String> {
     (!flags.is_empty()).then(|| prefilter::names(flags))
 }
 
-fn headers(context: &CliContext, names: &DisplayNames, item: &InboxItem) -> KeyValueList {
+fn headers(
+    context: &CliContext,
+    names: &DisplayNames,
+    item: &InboxItem,
+    message: &A2aObject,
+) -> KeyValueList {
     let mut facts = KeyValueList::default();
-    facts.add("From", names.format_peer(&item.from)).add("To", &item.to);
+    let sender = if context.prints_for_person() && message.is_persons_answer() {
+        names.typeable_name(&item.from.person)
+    } else {
+        names.format_peer(&item.from)
+    };
+    facts.add("From", sender).add("To", &item.to);
     let sent_timestamp = timestamp(item.sent_at);
     let sent_time_text = if context.screen.tty {
         format!("{} ({sent_timestamp})", format_past_time(&context.screen, item.sent_at))

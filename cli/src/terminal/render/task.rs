@@ -3,6 +3,7 @@
 
 pub(crate) mod authors;
 
+use messaging_actions::content::DisplayedBody;
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::{artifact_name, task_state};
@@ -27,7 +28,9 @@ pub(crate) fn report_task(
     let mut text = render_facts(screen, &ItemDetail::of_task(names, task));
     let status = fencer.fence_status_text(&task.status);
     if !status.is_empty() {
-        text += &render_section(screen, "Status", &status, "");
+        let body = DisplayedBody::of_task_status(task).filter(|_| screen.tty);
+        let heading = body.map_or("Status".to_owned(), |body| body.status_heading(names));
+        text += &render_section(screen, &heading, &status, "");
     }
     if let Some(late) = &task.late {
         let heading = format!("Late result, after the task had ended: {}", task_state(late.state));

@@ -7,6 +7,9 @@ use messaging_runtime::program::quoted;
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::{AttachmentSource, MessageDestination, UserAction};
+use crate::exchange::{MessageRole, reply_heading};
+use crate::question::summarise;
+use crate::text::safe_with_tabs;
 
 /// Returns the request if it is a held message.
 pub fn held_message(request: &RequestView) -> Option<&HeldAsk> {
@@ -77,9 +80,15 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
     let send = DetailChoice::new("send", UserAction::SendHeld(id), format!("allow {id}"))
         .with_question(format!("Send this to {recipient}."));
     let edit = content.editable.as_ref().filter(|text| !text.is_empty()).map(|text| {
-        let action = UserAction::Send(MessageDestination::Held(id), text.terminal_safe());
-        DetailChoice::new("edit", action, format!("allow {id}"))
-            .with_question(format!("Send this to {recipient} instead"))
+        let action =
+            UserAction::Send(MessageDestination::Held(id), safe_with_tabs(text.as_untrusted()));
+        let heading = match &content.question {
+            Some(asked) => {
+                reply_heading(MessageRole::Question, &recipient, &summarise(asked.as_untrusted()))
+            }
+            None => format!("Send this to {recipient} instead"),
+        };
+        DetailChoice::new("edit", action, format!("allow {id}")).with_question(heading)
     });
     let save = (!content.files.is_empty()).then(|| {
         let action = UserAction::Save(AttachmentSource::Held(id), String::new());

@@ -14,9 +14,10 @@ use messaging_transcripts::CodeQuestion;
 use super::held_message::{self, held_message};
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::{MessageDestination, UserAction};
+use crate::exchange::{MessageRole, reply_heading};
 use crate::names::DisplayNames;
 use crate::overview::{DeviceOverview, MAILBOX};
-use crate::question::describe_place;
+use crate::question::{describe_place, summarise};
 use crate::worker_rows::StateTone;
 use crate::{spelling, wording};
 
@@ -287,10 +288,19 @@ impl DeviceOverview {
     }
 
     fn answer_choice(&self, id: Ulid) -> Option<DetailChoice> {
+        let open = self.exchange(id).filter(|open| open.answerable)?;
+        let mut asker = spelling::format_author(self, &open.peer);
+        if open.session.as_str() != MAILBOX {
+            asker += &format!(", in place of {}", open.session);
+        }
+        let text = self.request_texts.get(&id).map_or(&open.preview, |content| &content.text);
+        let heading = reply_heading(MessageRole::Question, &asker, &summarise(text.as_untrusted()));
+
         let action = UserAction::Send(MessageDestination::Answer(id), String::new());
-        let choice = DetailChoice::new("write an answer", action, format!("answer {id}"));
-        self.is_answerable(id)
-            .then(|| choice.with_question("Your answer. No agent of yours sees it."))
+        Some(
+            DetailChoice::new("write an answer", action, format!("answer {id}"))
+                .with_question(heading),
+        )
     }
 
     /// Offers a draft for a question to the person, or to an agent of Claude Code or Codex.

@@ -4,13 +4,14 @@
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_core::task::TaskState;
-use messaging_ipc::shapes::{A2aObject, TaskRecord, TaskRole};
+use messaging_ipc::shapes::{TaskRecord, TaskRole};
 
 use super::{DetailBody, DetailChoice, FactAudience, FactValue, ItemDetail};
 use crate::action::{MessageDestination, UserAction};
 use crate::content::DisplayedBody;
+use crate::exchange::{MessageRole, reply_heading};
 use crate::names::DisplayNames;
-use crate::overview::MAILBOX;
+use crate::overview::{ASKING, MAILBOX};
 use crate::wording::{self, task_state};
 use crate::worker_rows::StateTone;
 
@@ -47,7 +48,7 @@ impl ItemDetail {
         }
         detail.add_chain(names, task.chain.as_ref());
         detail.add("Id", task.id).audience = FactAudience::Person;
-        detail.add_task_messages(task);
+        detail.add_task_messages(names, task);
 
         if task.status.state.is_terminal() {
             return detail;
@@ -66,31 +67,37 @@ impl ItemDetail {
                 UserAction::Send(destination, String::new()),
                 format!("task reply {} TEXT", task.id),
             );
-            detail.choices.push(reply.with_question(format!("Reply to {peer}")));
+            let heading = match &task.status.message {
+                Some(asked) if ASKING.contains(&task.status.state) => {
+                    reply_heading(MessageRole::Question, &peer, &asked.text())
+                }
+                _ => reply_heading(MessageRole::Note, &peer, task.title.as_untrusted()),
+            };
+            detail.choices.push(reply.with_question(heading));
         }
         detail.choices.push(cancel_choice(task.id, from, to, &task.title));
         detail
     }
 
-    fn add_task_messages(&mut self, task: &TaskRecord) {
-        let mut add = |heading: &str, message: &A2aObject| {
-            self.sections
-                .push((heading.to_owned(), DetailBody::Message(DisplayedBody::of(message))));
-        };
-        if let Some(message) = &task.status.message {
-            add("Status", message);
+    fn add_task_messages(&mut self, names: &DisplayNames, task: &TaskRecord) {
+        let mut add =
+            |heading: String, body| self.sections.push((heading, DetailBody::Message(body)));
+        if let Some(status) = DisplayedBody::of_task_status(task) {
+            add(status.status_heading(names), status);
         }
         if let Some(late) = &task.late {
-            add(
-                &format!("Late result: {}", task_state(late.state)),
-                &late.message.clone().unwrap_or_default(),
-            );
+            let body = DisplayedBody::of(&late.message.clone().unwrap_or_default());
+            add(format!("Late result: {}", task_state(late.state)), body);
         }
         for (index, message) in task.history.iter().enumerate() {
-            add(if index == 0 { "Request" } else { "Follow-up" }, message);
+            let heading = if index == 0 { "Request" } else { "Follow-up" };
+            add(heading.to_owned(), DisplayedBody::of_task_request(task, message));
         }
         for artifact in &task.artifacts {
-            add(&format!("Artifact {}", wording::artifact_name(artifact)), artifact);
+            add(
+                format!("Artifact {}", wording::artifact_name(artifact)),
+                DisplayedBody::of(artifact),
+            );
         }
     }
 }

@@ -112,8 +112,18 @@ impl DeviceOverview {
             (Direction::Out, ExchangeState::Undelivered) => (AttentionKind::Unsent, question),
             _ => return None,
         };
-        let who = one_line(&spelling::format_author(self, &exchange.peer), 300);
-        Some(QuestionWording { kind, who, text: one_line(&text, 300) })
+        let who = self.answering_colleague(exchange);
+        let who = who.unwrap_or_else(|| spelling::format_author(self, &exchange.peer));
+        Some(QuestionWording { kind, who: one_line(&who, 300), text: one_line(&text, 300) })
+    }
+
+    /// Names the colleague who has answered, if that was in place of their agent.
+    fn answering_colleague(&self, exchange: &OpenExchange) -> Option<String> {
+        let peer = &exchange.peer;
+        (exchange.answered_by_person
+            && !self.is_me(&peer.person)
+            && !spelling::is_person(self, peer))
+        .then(|| self.names.typeable_name(&peer.person))
     }
 
     /// Counts the person's unread messages that are listed as a result or a question.
@@ -191,6 +201,7 @@ impl DeviceOverview {
         }
 
         let peer = spelling::format_peer(self, &exchange.peer);
+        let author = self.answering_colleague(exchange).unwrap_or_else(|| peer.clone());
         let thread = ConversationRef::Mail {
             session: session.clone(),
             person: exchange.peer.person.clone(),
@@ -242,7 +253,7 @@ impl DeviceOverview {
             (ExchangeStep::Read, None) if is_closed_agent => (
                 AttentionKind::Result,
                 exchange.answer.unwrap_or(id),
-                format!("{peer} → {session} (closed)"),
+                format!("{author} → {session} (closed)"),
                 format!("agents read {session} {peer}"),
                 ExchangePlace::Agent(thread, session.clone()),
             ),
@@ -252,7 +263,7 @@ impl DeviceOverview {
                 } else if state == ExchangeState::Undelivered {
                     format!("not delivered to {peer}")
                 } else {
-                    peer
+                    author
                 };
                 let (verb, id, place) = match (task_id, exchange.answer) {
                     (Some(task), _) => ("task show", task, ExchangePlace::EndedTask(task)),
@@ -270,7 +281,7 @@ impl DeviceOverview {
                 (
                     AttentionKind::Unseen,
                     id,
-                    format!("{peer} → {session}{note}"),
+                    format!("{author} → {session}{note}"),
                     prompt_command,
                     ExchangePlace::Agent(thread, session.clone()),
                 )

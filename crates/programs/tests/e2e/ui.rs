@@ -203,7 +203,12 @@ fn an_agents_question_is_answered_found_once_and_a_draft_survives() {
     );
     play(
         &mut ui,
-        &[("", "api: Which port?"), (TOP, "r reply"), ("r80", "Reply to api"), ("\u{3}", "")],
+        &[
+            ("", "api: Which port?"),
+            (TOP, "r reply"),
+            ("r80", "Answer to api: \"Which port?\""),
+            ("\u{3}", ""),
+        ],
     );
     ui.ended().unwrap();
     let mut ui = PtyProcess::start(command(alice.home(), &["ui"]), 80, 24).unwrap();

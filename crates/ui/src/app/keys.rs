@@ -3,6 +3,7 @@
 use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
 use messaging_actions::content::LoadedContent;
 use messaging_actions::review::WorkerReviewStep;
+use messaging_actions::text::safe_with_tabs;
 use messaging_actions::{permission, wording};
 use messaging_core::ids::SessionName;
 use messaging_core::time::Now;
@@ -195,7 +196,7 @@ impl TuiApp {
                         let content =
                             self.overview.as_ref().and_then(|all| all.request_texts.get(&id));
                         if let Some(text) = content.and_then(|content| content.editable.as_ref()) {
-                            editor.restore_text(&text.terminal_safe());
+                            editor.restore_text(&safe_with_tabs(text.as_untrusted()));
                         }
                     }
                     InputBoxPurpose::Write(_)

@@ -2,7 +2,7 @@
 
 use messaging_actions::chat_text;
 use messaging_actions::content::DisplayedBody;
-use messaging_actions::text::{safe_line, truncate_to_width, width};
+use messaging_actions::text::{safe_line, width};
 use messaging_ipc::shapes::{ChatLine, CopySource, LineState};
 use ratatui::style::Style;
 use ratatui::text::{Line, Span};
@@ -40,11 +40,7 @@ impl DetailPaneWriter<'_> {
         self.write_marks(line);
 
         if let Some(quote) = &line.quote {
-            let excerpt = safe_line(&chat_text::excerpt_line(names, quote));
-            let excerpt = truncate_to_width(&excerpt, self.width.saturating_sub(2));
-            self.document
-                .lines
-                .push(Line::from(vec![Span::styled("┌ ", DIM), Span::styled(excerpt, DIM)]));
+            self.write_earlier_message(&chat_text::excerpt_line(names, quote));
         }
         self.write_quote(line.text.as_untrusted());
         self.write_body(&DisplayedBody::of_chat_files(line));

@@ -1,11 +1,10 @@
 //! How chats and their lists read, in the interface and on the page.
 
 use messaging_actions::action::{UserAction, mark_read_action};
-use messaging_actions::content::{
-    ContentRequest, ConversationRef, LoadedContent, MessageSearchHit,
-};
+use messaging_actions::content::{ContentRequest, ConversationRef, LoadedContent};
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
+use messaging_actions::search::{MORE_HITS, MessageSearchHit, MessageSearchResults};
 use messaging_web::page::WebPageState;
 use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
@@ -75,8 +74,9 @@ fn a_partly_loaded_chat_marks_only_the_loaded_messages_as_read() {
 }
 
 #[test]
-fn a_search_hit_is_marked_as_a_copy() {
+fn a_search_marks_a_copy_and_says_that_there_are_more_hits() {
     let hit = MessageSearchHit {
+        id: sample_data::id(30),
         thread: ConversationRef::Room(of(json!("dm:bob"))),
         before: of(json!(30)),
         at: NOW,
@@ -84,7 +84,11 @@ fn a_search_hit_is_marked_as_a_copy() {
         copied_from: of(desk()),
     };
     let mut rig = ScreenFixture::new(80, 24);
-    rig.update(TuiBackendUpdate::Found("deploy".to_owned(), vec![hit]));
+    rig.update(TuiBackendUpdate::Found(
+        "deploy".to_owned(),
+        MessageSearchResults { hits: vec![hit], more: true },
+    ));
+    assert!(rig.text().contains(MORE_HITS));
     assert!(rig.text().contains("│   copied from desk"));
 }
 

@@ -1,6 +1,9 @@
 //! Open exchanges: where each is listed, and which answers a request offers.
 
 use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::content::LoadedContent;
+use messaging_actions::exchange::{ExchangeMessage, MessageAuthor, MessageRole};
+use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
 use messaging_ipc::methods::consent::Answer;
 use serde_json::{Value, json};
@@ -167,4 +170,30 @@ fn an_open_answer_is_shown_from_its_start_and_gets_the_reply_although_it_is_read
         assert!(!screen.text().contains(&start), "{}", screen.text());
         assert_eq!(screen.app.lists().sections[0].rows.len() as u64, count - 1);
     }
+}
+
+#[test]
+fn a_colleagues_own_answer_has_their_name_and_its_reply_says_what_it_follows_up() {
+    let mut overview = with_answers(1..=1);
+    overview.attention.exchanges[0].peer = of(peer("bob", "review"));
+    overview.attention.exchanges[0].answered_by_person = true;
+    let mut screen = ScreenFixture::new(80, 24);
+    screen.show(overview);
+    screen.press("g");
+    assert!(screen.text().contains("bob: Why? → Speed."), "{}", screen.text());
+
+    let request = screen.app.content_request().unwrap();
+    let mut content = sample_data::content(&request);
+    let LoadedContent::Mail { entries, .. } = &mut content else { unreachable!() };
+    entries[0].message = ExchangeMessage {
+        author: MessageAuthor::Colleague(of(json!("bob"))),
+        role: MessageRole::Answer,
+        summary: "Speed.".to_owned(),
+        earlier: None,
+    };
+    screen.update(TuiBackendUpdate::Content(request, Ok(content), DisplayNames::default()));
+    screen.press("r");
+    assert!(screen.text().contains("Follow-up to bob: \"Speed.\""), "{}", screen.text());
+    let mut spans = screen.app.pane.document.lines.iter().flat_map(|line| &line.spans);
+    assert!(spans.any(|span| span.content == "bob"));
 }

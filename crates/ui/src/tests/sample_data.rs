@@ -1,8 +1,9 @@
 //! The data that the tests and the screenshot show.
 
 use messaging_actions::content::{
-    ContentRequest, ConversationRef, DiffRequest, DisplayedBody, LoadedContent,
+    ContentRequest, ConversationEntry, ConversationRef, DiffRequest, DisplayedBody, LoadedContent,
 };
+use messaging_actions::exchange::ExchangeMessage;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::{ConversationListEntry, DeviceOverview};
 use messaging_core::ids::Ulid;
@@ -338,7 +339,7 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
                 "peer": peer(person.as_str(), agent.as_str()), "messageId": "m", "contextId": "c",
             });
             let body = text(&format!("Start of {answer}\n{}", "More.\n".repeat(40)));
-            let entries = vec![(of(entry), vec![DisplayedBody::of(&of(body))])];
+            let entries = vec![conversation_entry(entry, body)];
             LoadedContent::Mail { entries, more: false }
         }
         ContentRequest::Thread { thread: ConversationRef::Mail { person, agent, .. }, .. } => {
@@ -347,7 +348,7 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
                     "type": "mail", "id": id(number), "at": ago(11), "direction": direction, "stage": stage,
                     "peer": peer(person.as_str(), agent.as_str()), "messageId": "m", "contextId": "c",
                 });
-                (of(entry), vec![DisplayedBody::of(&of(body))])
+                conversation_entry(entry, body)
             };
             let patch = json!({"parts": [{"text": "Yes. Here is a patch."}, {"raw": "YWJj", "filename": "fix.patch"}]});
             let entries = vec![
@@ -357,4 +358,9 @@ pub(super) fn content(wanted: &ContentRequest) -> LoadedContent {
             LoadedContent::Mail { entries, more: false }
         }
     }
+}
+
+pub(super) fn conversation_entry(entry: Value, body: Value) -> ConversationEntry {
+    let bodies = vec![DisplayedBody::of(&of(body))];
+    ConversationEntry { entry: of(entry), bodies, message: ExchangeMessage::default() }
 }

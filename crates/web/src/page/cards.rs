@@ -55,8 +55,9 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
                 AttentionKind::Unsent => "Not delivered",
                 _ => "Not seen",
             };
+            // A summary may have a person's words, which are never formatted.
             let card = WebCard {
-                texts: text(&summary.text.as_str().into()),
+                texts: vec![(String::new(), summary.text.as_str().into())],
                 ..plain_card(word, WebColorTone::Warn)
             };
             match need.place {

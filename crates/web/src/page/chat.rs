@@ -5,7 +5,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_ipc::shapes::{ChatLine, CopySource, Direction, LineState};
 use serde::Serialize;
 
-use super::{WebBadge, WebCard, WebColorTone, markdown};
+use super::{WebBadge, WebCard, WebColorTone, WebReadMark, markdown};
 
 /// What the page draws above a chat message's text.
 #[derive(Serialize)]
@@ -14,9 +14,6 @@ pub(super) struct WebChatMarks {
     colour: Option<usize>,
     /// Where a run of copies starts or has ended.
     copy: Option<String>,
-    /// One line of the message that it answers.
-    quote: Option<String>,
-    unread: bool,
     late: Option<&'static str>,
 }
 
@@ -41,8 +38,6 @@ pub(super) fn message_card(
         colour: (!mine && line.notice.is_none()).then(|| chat_text::person_colour(&line.person)),
         copy: chat_text::copy_run_mark(previous_source, line),
         late: line.late.then_some(chat_text::LATE_MARK),
-        quote: line.quote.as_ref().map(|quote| chat_text::excerpt_line(names, quote)),
-        unread: line.unread,
     };
     let text = match line.agent {
         Some(_) => markdown::parse(line.text.as_untrusted()),
@@ -55,6 +50,8 @@ pub(super) fn message_card(
         at: Some(line.at),
         mine,
         chat: Some(marks),
+        quote: line.quote.as_ref().map(|quote| chat_text::excerpt_line(names, quote)),
+        read: line.unread.then(|| WebReadMark::Line(line.conversation.clone(), line.seq)),
         texts: vec![(String::new(), text)],
         warnings: chat_text::failure_note(names, line).into_iter().collect(),
         ..WebCard::default()
@@ -81,9 +78,11 @@ mod tests {
 
         let marks = json!({
             "colour": chat_text::person_colour(&line.person), "copy": "copied from desk",
-            "quote": "bob (copy): a b", "unread": true, "late": "arrived late",
+            "late": "arrived late",
         });
         assert_eq!(card["chat"], marks);
+        assert_eq!(card["quote"], "bob (copy): a b");
+        assert_eq!(card["read"], json!({"line": ["dm:bob", 1]}));
         assert_eq!(card["tag"]["text"], "@you");
         assert_eq!(card["texts"], json!([["", "a\nb"]]));
 

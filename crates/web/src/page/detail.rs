@@ -1,26 +1,22 @@
 //! Loads the conversation or task that is open on the page.
 
-use messaging_actions::action::{self, UserAction};
 use messaging_actions::calls::{ActionError, INVALID, check_limit};
 use messaging_actions::content::{
-    self, ConversationRef, DisplayedBody, DisplayedBodyKind, LoadedContent, MessageBodyCache, PAGE,
+    self, ConversationRef, DisplayedBody, LoadedContent, MessageBodyCache, PAGE,
 };
 use messaging_actions::detail::ItemDetail;
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
-use messaging_actions::wording;
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionAddress, SessionName, Ulid};
-use messaging_core::stage::Stage;
-use messaging_core::task::TaskState;
 use messaging_ipc::methods::conv::PageCursor;
 use messaging_ipc::methods::people::ReadAgent;
 use messaging_ipc::scalars::{Count, Room};
-use messaging_ipc::shapes::{ChatLine, ConvEntry, CopySource, Direction, DirectoryEntry};
+use messaging_ipc::shapes::{ChatLine, CopySource, DirectoryEntry};
 
 use super::{
     WebAction, WebBadge, WebButton, WebCard, WebColorTone, WebDetailTarget, WebDetailView, chat,
-    item, links, rows, spelling, work,
+    item, links, mail, spelling, work,
 };
 
 /// Loads what is open. Something that no longer exists gives a card that says so.
@@ -31,9 +27,11 @@ pub(super) async fn load(
     pages: usize,
     bodies: &mut MessageBodyCache,
 ) -> Result<WebDetailView, ActionError> {
-    let (open, hit) = match open {
-        WebDetailTarget::Hit(conversation, cursor) => (&**conversation, Some(cursor)),
-        other => (other, None),
+    let (open, hit, hit_id) = match open {
+        WebDetailTarget::Hit(conversation, cursor, id) => {
+            (&**conversation, Some(cursor), Some(*id))
+        }
+        other => (other, None, None),
     };
     let (thread, address) = match open.clone() {
         WebDetailTarget::Hit(..) => return Err(ActionError::new(INVALID)),
@@ -77,15 +75,16 @@ pub(super) async fn load(
 
     // The daemon joins the conversations of agents that have one name on several devices. Only a person is the same on each.
     if let (Ok(LoadedContent::Mail { entries, .. }), Some(_)) = (&mut loaded, &address) {
-        entries.retain(|(entry, _)| {
-            entry.peer().address == address || overview.is_between_people(&thread)
+        entries.retain(|shown| {
+            shown.entry.peer().address == address || overview.is_between_people(&thread)
         });
     }
     let mut view = loaded.map(|content| conversation_view(overview, &thread, &content, address));
     if let (Ok(view), Some(_)) = (&mut view, hit) {
         let title = "Open the conversation for any later messages.".to_owned();
         view.head = Some(WebCard { title, open: Some(open.clone()), ..WebCard::default() });
-        view.read = None;
+        view.hit = hit_id;
+        view.more_unread = false;
         view.sends.clear();
     }
     detail_or_error_notice(view)
@@ -122,23 +121,6 @@ fn conversation_view(
         title: spelling::format_thread(overview, thread),
         ..WebDetailView::default()
     };
-    let is_unread = overview.conversation(thread).is_some_and(|listed| listed.unread > 0);
-    let is_listed = |ids: &[Ulid]| {
-        let mut waiting =
-            overview.attention.exchanges.iter().filter(|open| open.next_step().is_some());
-        waiting.any(|open| ids.contains(&open.answer.unwrap_or(open.id)))
-    };
-    detail.read = match action::mark_read_action(thread, content) {
-        Some(UserAction::ReadRoom(room, up_to)) if is_unread => {
-            Some(WebAction::ReadRoom(room, up_to))
-        }
-        Some(UserAction::ReadLines(room, seqs)) => Some(WebAction::ReadLines(room, seqs)),
-        Some(UserAction::ReadMail(ids)) if is_unread => Some(WebAction::ReadMail(ids)),
-        Some(UserAction::DismissOutcomes(ids)) if is_listed(&ids) => {
-            Some(WebAction::DismissOutcomes(ids))
-        }
-        _ => None,
-    };
     match (thread, content) {
         (ConversationRef::Room(room), LoadedContent::Lines { lines, more, notes }) => {
             detail.notes.clone_from(notes);
@@ -161,17 +143,21 @@ fn conversation_view(
             ));
         }
         (ConversationRef::Mail { session, .. }, LoadedContent::Mail { entries, more }) => {
-            for (entry, bodies) in entries {
-                detail.messages.extend(mail_cards(overview, session, entry, bodies));
+            for shown in entries {
+                detail.messages.extend(mail::cards(overview, session, shown));
             }
             detail.more = *more;
             // The person cannot speak as their agent.
             let latest_peer_address =
-                || entries.last().and_then(|(entry, _)| entry.peer().address.clone());
+                || entries.last().and_then(|shown| shown.entry.peer().address.clone());
             if session.as_str() == MAILBOX
                 && let Some(address) = address.or_else(latest_peer_address)
             {
                 add_agent(&mut detail, overview, address);
+                if let Some(answer) = overview.implied_answer(thread).and_then(mail::reply_button) {
+                    detail.sends.retain(|button| !matches!(button.action, WebAction::Write(..)));
+                    detail.sends.push(WebButton { input: None, ..answer });
+                }
             }
             if overview.is_between_people(thread) {
                 detail.title = overview.conversation_title(thread);
@@ -180,6 +166,10 @@ fn conversation_view(
         }
         _ => {}
     }
+
+    let unread = overview.conversation(thread).map_or(0, |listed| listed.unread);
+    let shown_unread = detail.messages.iter().filter(|card| card.read.is_some()).count();
+    detail.more_unread = detail.more && unread > shown_unread as u64;
     for message in &mut detail.messages {
         links::add_links(message);
     }
@@ -206,18 +196,8 @@ fn add_agent(detail: &mut WebDetailView, overview: &DeviceOverview, address: Ses
     } else {
         detail.sends = vec![
             WebButton::new("Send as task", WebAction::Task(address.clone()), WebColorTone::Plain),
-            WebButton::new("Send", WebAction::Write(address.clone(), None), WebColorTone::Good),
+            WebButton::new("Send", WebAction::Write(address, None), WebColorTone::Good),
         ];
-    }
-
-    let mut questions = overview.attention.questions.iter();
-    if let Some(question) = questions.find(|item| item.from.address.as_ref() == Some(&address)) {
-        detail.sends.retain(|button| !matches!(button.action, WebAction::Write(..)));
-        detail.sends.push(WebButton::new(
-            "Reply",
-            WebAction::Write(address, Some(question.id)),
-            WebColorTone::Good,
-        ));
     }
 }
 
@@ -235,66 +215,8 @@ fn chat_line_card(
         .iter()
         .find(is_author)
         .map(|entry| WebDetailTarget::Agent(entry.address.clone()));
-    add_body(&mut card, "", &DisplayedBody::of_chat_files(line));
+    item::add_body(&mut card, "", &DisplayedBody::of_chat_files(line));
     card
-}
-
-/// Returns a message's card, or the cards of a task's request and of the executor's answer.
-fn mail_cards(
-    overview: &DeviceOverview,
-    session: &SessionName,
-    entry: &ConvEntry,
-    bodies: &[DisplayedBody],
-) -> Vec<WebCard> {
-    let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
-        *entry;
-    let is_outgoing = direction == Direction::Out;
-    let (tag, open) = match entry {
-        ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(WebDetailTarget::Task(id))),
-        ConvEntry::Mail { code: Some(code), .. } => (
-            WebBadge::new(wording::mail_state(Stage::Rejected, Some(*code)), WebColorTone::Bad),
-            None,
-        ),
-        ConvEntry::Mail { stage, .. } if is_outgoing => {
-            (WebBadge::new(wording::stage_label(*stage), WebColorTone::Plain), None)
-        }
-        ConvEntry::Mail { .. } => (WebBadge::default(), None),
-    };
-    let has_body_kind = |role| bodies.iter().any(|body| body.role == role);
-    let card = |role, is_outgoing, at| {
-        let title = if is_outgoing {
-            overview.own_session_name(session)
-        } else {
-            spelling::format_author(overview, entry.peer())
-        };
-        let mut card = WebCard {
-            id: id.to_string(),
-            title,
-            at: Some(at),
-            mine: is_outgoing,
-            ..WebCard::default()
-        };
-        for body in bodies {
-            if body.role == DisplayedBodyKind::Question {
-                card.facts.push(("Reply to", messaging_actions::text::safe_line(&body.text)));
-            } else if body.role == role {
-                add_body(&mut card, "", body);
-            }
-        }
-        if is_outgoing && session.as_str() == MAILBOX { card } else { card.with_markdown() }
-    };
-    let request = card(DisplayedBodyKind::Message, is_outgoing, at);
-    let is_completed = matches!(entry, ConvEntry::Task { state: TaskState::Completed, .. });
-    let answer_kind = if is_completed && has_body_kind(DisplayedBodyKind::Result) {
-        DisplayedBodyKind::Result
-    } else {
-        DisplayedBodyKind::Status
-    };
-    if has_body_kind(answer_kind) {
-        vec![request, WebCard { tag, open, ..card(answer_kind, !is_outgoing, entry.changed_at()) }]
-    } else {
-        vec![WebCard { tag, open, ..request }]
-    }
 }
 
 async fn load_task_view(
@@ -305,25 +227,12 @@ async fn load_task_view(
     let task = content::load_task(client, id).await?;
     let detail = ItemDetail::of_task(&overview.names, &task);
     let title = detail.title.clone();
-    let (card, sends) = item::draw(detail);
+    let (mut card, sends) = item::draw(detail);
 
-    let mut card = card.with_markdown();
     card.open = overview.worker_awaiting_review(id).map(|_| WebDetailTarget::Review(id));
     if card.open.is_none() && card.facts.iter().any(|(label, _)| *label == "Attached") {
         card.facts.push(("To save", format!("messaging task show {} --save DIR", task.id)));
     }
     links::add_links(&mut card);
     Ok(WebDetailView { title, head: Some(card), sends, ..WebDetailView::default() })
-}
-
-pub(super) fn add_body(card: &mut WebCard, label: &str, body: &DisplayedBody) {
-    if !body.text.is_empty() {
-        card.texts.push((label.to_owned(), body.text.as_str().into()));
-    }
-    if body.is_cut {
-        card.warnings.push("The rest is not shown. Read it on the computer.".to_owned());
-    }
-    card.facts.extend(
-        body.attachments.iter().map(|name| ("Attached", messaging_actions::text::safe_line(name))),
-    );
 }

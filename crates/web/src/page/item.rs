@@ -1,15 +1,16 @@
 //! Draws a request, a permission prompt, a task or an agent as a card.
 
 use messaging_actions::action::{MessageDestination, UserAction};
+use messaging_actions::content::DisplayedBody;
 use messaging_actions::detail::{DetailBody, DetailChoice, FactValue, ItemDetail};
+use messaging_actions::exchange::MessageAuthor;
 use messaging_actions::text::safe_line;
 use messaging_actions::worker_rows::StateTone;
 use messaging_core::ids::SessionAddress;
 use messaging_ipc::methods::consent::Answer;
 
-use super::detail::add_body;
 use super::rows::state_badge;
-use super::{WebAction, WebBadge, WebButton, WebCard, WebColorTone};
+use super::{WebAction, WebBadge, WebButton, WebCard, WebColorTone, markdown};
 
 /// Returns an item's card, and the buttons that send a typed text.
 pub(super) fn draw(detail: ItemDetail) -> (WebCard, Vec<WebButton>) {
@@ -50,7 +51,9 @@ pub(super) fn draw(detail: ItemDetail) -> (WebCard, Vec<WebButton>) {
     for choice in detail.choices.iter().rev() {
         match (button(choice), &choice.action) {
             (Some(button), UserAction::Send(..)) if button.input.is_none() => {
-                sends.push(WebButton { confirm: None, ..button })
+                // A task's page has one text field, which answers whatever the task asks.
+                let is_reply = matches!(button.action, WebAction::FollowUp(..));
+                sends.push(WebButton { confirm: button.confirm.filter(|_| is_reply), ..button })
             }
             (Some(button), _) => card.buttons.push(button),
             (None, UserAction::Answer(_, Answer::Always)) => {
@@ -85,26 +88,18 @@ fn button(choice: &DetailChoice) -> Option<WebButton> {
         UserAction::Answer(id, Answer::Decline) => (WebAction::Decline(id), Plain),
         UserAction::SendHeld(id) => (WebAction::SendHeld(id), Good),
         UserAction::DiscardHeld(id) => (WebAction::DiscardHeld(id), Plain),
-        UserAction::Send(MessageDestination::Held(id), _) => (WebAction::EditHeld(id), Plain),
         UserAction::Instruct(id) => (WebAction::Act(id), Warn),
         UserAction::Draft(id, confirmed) => (WebAction::Draft(id, confirmed), Good),
         UserAction::Allow(id, _) => (WebAction::Allow(id), Good),
         UserAction::AllowAlways(id) => (WebAction::Always(id), Plain),
         UserAction::AnswerQuestions(id, _) => (WebAction::Answer(id), Good),
-        UserAction::Send(MessageDestination::Answer(id), _) => (WebAction::Reply(id), Good),
         UserAction::Deny(id, ..) => (WebAction::Deny(id), Plain),
         UserAction::Cancel(id) => (WebAction::Cancel(id), Bad),
         UserAction::Stop(name) => (WebAction::Stop(name), Bad),
-        UserAction::Send(MessageDestination::Task(address), _) => {
-            (WebAction::Task(SessionAddress::parse(&address).ok()?), Plain)
+        UserAction::Send(to @ (MessageDestination::Held(_) | MessageDestination::Task(_)), _) => {
+            (send_action(to)?, Plain)
         }
-        UserAction::Send(MessageDestination::Agent { address, reply_to, task }, _) => {
-            let address = SessionAddress::parse(&address).ok()?;
-            match task {
-                Some(task) => (WebAction::FollowUp(address, task), Good),
-                None => (WebAction::Write(address, reply_to), Good),
-            }
-        }
+        UserAction::Send(to, _) => (send_action(to)?, Good),
         _ => return None,
     };
 
@@ -124,4 +119,36 @@ fn button(choice: &DetailChoice) -> Option<WebButton> {
     };
     let (initial, rest) = choice.label.split_at_checked(1)?;
     Some(WebButton { label: initial.to_uppercase() + rest, action, tone, confirm, input, text })
+}
+
+/// Returns the action that sends a typed text to an agent, or in answer to something.
+pub(super) fn send_action(to: MessageDestination) -> Option<WebAction> {
+    let parse = |address: &str| SessionAddress::parse(address).ok();
+    Some(match to {
+        MessageDestination::Held(id) => WebAction::EditHeld(id),
+        MessageDestination::Answer(id) => WebAction::Reply(id),
+        MessageDestination::Task(address) => WebAction::Task(parse(&address)?),
+        MessageDestination::Agent { address, task: Some(task), .. } => {
+            WebAction::FollowUp(parse(&address)?, task)
+        }
+        MessageDestination::Agent { address, reply_to, task: None } => {
+            WebAction::Write(parse(&address)?, reply_to)
+        }
+        MessageDestination::Room { .. } | MessageDestination::All => return None,
+    })
+}
+
+/// Adds a message's text and files. Only an agent's text is formatted as Markdown.
+pub(super) fn add_body(card: &mut WebCard, label: &str, body: &DisplayedBody) {
+    if !body.text.is_empty() {
+        let text = match body.author {
+            MessageAuthor::Agent => markdown::parse(&body.text),
+            MessageAuthor::You | MessageAuthor::Colleague(_) => body.text.as_str().into(),
+        };
+        card.texts.push((label.to_owned(), text));
+    }
+    if body.is_cut {
+        card.warnings.push("The rest is not shown. Read it on the computer.".to_owned());
+    }
+    card.facts.extend(body.attachments.iter().map(|name| ("Attached", safe_line(name))));
 }

@@ -3,10 +3,10 @@
 use messaging_actions::calls::ActionError;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::overview::DeviceOverview;
-use messaging_actions::{chat_text, content, spelling};
+use messaging_actions::{chat_text, search, spelling};
 use messaging_client::Client;
 use messaging_ipc::scalars::Str;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{WebBadge, WebColorTone, WebDetailTarget, WebListRow, WebListSection, escape};
@@ -18,26 +18,35 @@ pub(crate) struct WebSearchRequest {
     query: Str<1, 256>,
 }
 
+#[derive(Serialize)]
+struct WebSearchResults {
+    #[serde(flatten)]
+    section: WebListSection,
+    /// Says that there are more hits.
+    note: Option<&'static str>,
+}
+
 impl WebSearchRequest {
     /// Returns the hits as a list, newest first.
     pub(crate) async fn run(self, client: &Client) -> Result<Value, ActionError> {
-        let hits = content::search(client, self.query).await?;
+        let results = search::search(client, self.query).await?;
         let overview = DeviceOverview::read(client, &mut DisplayNames::default()).await?;
-        let rows = hits.into_iter().map(|hit| WebListRow {
+        let rows = results.hits.into_iter().map(|hit| WebListRow {
             title: spelling::format_thread(&overview, &hit.thread),
             note: hit.text.one_line(200),
             tag: hit
                 .copied_from
                 .map(|source| WebBadge::new(chat_text::copy_mark(&source), WebColorTone::Plain)),
             at: Some(hit.at),
-            open: WebDetailTarget::Hit(Box::new(hit.thread.into()), hit.before),
+            open: WebDetailTarget::Hit(Box::new(hit.thread.into()), hit.before, hit.id),
         });
         let section = WebListSection {
             title: "Search results",
             empty: "Nothing found.",
             rows: rows.collect(),
         };
-        let mut reply = json!(section);
+        let mut reply =
+            json!(WebSearchResults { section, note: results.more.then_some(search::MORE_HITS) });
         escape(&mut reply);
         Ok(reply)
     }

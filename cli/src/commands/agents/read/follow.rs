@@ -43,13 +43,14 @@ pub(super) async fn follow<'c>(
     let mut names = DisplayNames::default();
 
     loop {
-        let entries = match fetch_changes(&link, &params, &mut seen_entries, entry_limit).await {
-            Err(fault) if fault.is_daemon_unavailable() => {
-                link = context.connect_again().await?;
-                continue;
-            }
-            entries => entries?,
-        };
+        let entries =
+            match fetch_changes(context, &link, &params, &mut seen_entries, entry_limit).await {
+                Err(fault) if fault.is_daemon_unavailable() => {
+                    link = context.connect_again().await?;
+                    continue;
+                }
+                entries => entries?,
+            };
         entry_limit = None;
         // Programs that read the JSON lines know only mail and tasks.
         for entry in entries.iter().filter(|entry| !(context.globals.json && entry.is_post())) {
@@ -90,7 +91,8 @@ pub(super) async fn report_latest_entries(
 ) -> Result<CliOutput, CliError> {
     let mut seen_entries = SeenConversationEntries::default();
     let entries =
-        fetch_changes(link, params, &mut seen_entries, Some(params.limit.as_usize())).await?;
+        fetch_changes(context, link, params, &mut seen_entries, Some(params.limit.as_usize()))
+            .await?;
     let to_json = |is_post: bool| -> Vec<_> {
         entries
             .iter()
@@ -111,6 +113,7 @@ pub(super) async fn report_latest_entries(
 /// Subscribes, then fetches new and changed entries, oldest first. On the first call, `most` limits
 /// the number of entries.
 async fn fetch_changes(
+    context: &CliContext,
     link: &DaemonLink<'_>,
     params: &ReadAgent,
     seen: &mut SeenConversationEntries,
@@ -153,7 +156,7 @@ async fn fetch_changes(
 
     changed_entries.sort_by_key(|entry| (entry.changed_at(), entry.cursor().id));
     changed_entries.drain(..changed_entries.len().saturating_sub(most.unwrap_or(usize::MAX)));
-    let mut full_entries = transcript::fetch_full_entries(link, &changed_entries).await?;
+    let mut full_entries = transcript::fetch_full_entries(context, link, &changed_entries).await?;
 
     if params.conversation.is_none() {
         // A removed device refuses the subscription, and posts nothing new.

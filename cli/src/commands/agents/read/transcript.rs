@@ -1,5 +1,7 @@
 //! The entries of an agent's conversation, each with its full text.
 
+use messaging_actions::content::DisplayedBody;
+use messaging_actions::exchange::{ExchangeMessage, MessageAuthor, MessageRole};
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::task_state;
 use messaging_core::code::Code;
@@ -11,12 +13,13 @@ use messaging_ipc::methods::task::GetAny;
 use messaging_ipc::shapes::{A2aObject, ChatLine, ConvEntry, Direction};
 use serde_json::{Map, Value, json};
 
-use crate::context::DaemonLink;
+use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::mail::chat_view::transcript::state_word;
+use crate::mail::exchange::PersonsExchangeReader;
 use crate::terminal::render::message::render_attachment_list;
 use crate::terminal::render::{
-    OutputTable, TableCell, format_past_time, safe_line, wrap_with_prefix,
+    OutputTable, TableCell, format_past_time, safe_line, truncate_to_width, wrap_with_prefix,
 };
 use crate::terminal::screen::{OutputSettings, TextStyle};
 
@@ -36,20 +39,26 @@ pub(super) struct AgentTranscriptEntry {
     results: Vec<A2aObject>,
     /// What a person decided about sent mail, which a terminal shows in place of its stage.
     decision: Option<&'static str>,
+    /// A message's place in its exchange, if the output is for the person.
+    exchange: Option<ExchangeMessage>,
+    /// Who wrote a task's status message.
+    status_author: MessageAuthor,
 }
 
 /// Fetches each entry's full text separately, because a page of whole messages could exceed the IPC
 /// protocol's line length limit.
 pub(super) async fn fetch_full_entries(
+    context: &CliContext,
     link: &DaemonLink<'_>,
     entries: &[ConvEntry],
 ) -> Result<Vec<AgentTranscriptEntry>, CliError> {
+    let reader = PersonsExchangeReader::new(context, link);
     let mut full_entries = Vec::new();
     for listed in entries {
-        let (said, results) = match fetch_contents(link, listed).await {
+        let (said, results, status_author) = match fetch_contents(link, listed).await {
             // The entry was deleted after it was listed.
             Err(fault) if fault.code == Code::NotFound => {
-                (entry_preview(listed).into_iter().collect::<Vec<_>>(), Vec::new())
+                (Vec::from_iter(entry_preview(listed)), Vec::new(), MessageAuthor::Agent)
             }
             contents => contents?,
         };
@@ -59,7 +68,13 @@ pub(super) async fn fetch_full_entries(
             }
             _ => None,
         };
+        let exchange = match *listed {
+            ConvEntry::Mail { id, .. } => reader.load(id).await,
+            ConvEntry::Task { .. } => None,
+        };
         full_entries.push(AgentTranscriptEntry {
+            exchange,
+            status_author,
             decision,
             source: TranscriptSource::Mail(Box::new(listed.clone())),
             said,
@@ -82,15 +97,17 @@ fn entry_preview(listed: &ConvEntry) -> Option<A2aObject> {
 async fn fetch_contents(
     link: &DaemonLink<'_>,
     listed: &ConvEntry,
-) -> Result<(Vec<A2aObject>, Vec<A2aObject>), CliError> {
+) -> Result<(Vec<A2aObject>, Vec<A2aObject>, MessageAuthor), CliError> {
     Ok(match *listed {
         ConvEntry::Mail { id, .. } => {
             let mail = link.call::<call::AgentsMessage>(&OneMessage { id }).await?;
-            (mail.message.into_iter().collect(), Vec::new())
+            (mail.message.into_iter().collect(), Vec::new(), MessageAuthor::Agent)
         }
         ConvEntry::Task { id, .. } => {
             let task = link.call::<call::AgentsTask>(&GetAny { task_id: id }).await?.task;
-            (task.history, task.status.message.into_iter().chain(task.artifacts).collect())
+            let author = DisplayedBody::of_task_status(&task).map(|status| status.author);
+            let results = task.status.message.into_iter().chain(task.artifacts).collect();
+            (task.history, results, author.unwrap_or_default())
         }
     })
 }
@@ -135,6 +152,8 @@ impl AgentTranscriptEntry {
             said: vec![message],
             results: Vec::new(),
             decision: None,
+            exchange: None,
+            status_author: MessageAuthor::Agent,
         }
     }
 
@@ -204,9 +223,27 @@ impl AgentTranscriptEntry {
     fn render_paragraph(&self, screen: &OutputSettings, names: &DisplayNames) -> String {
         let [at, way, peer, kind, state] = self.header_fields(screen, names);
         let state = self.decision.unwrap_or(&state);
-        let direction_word = if way == "in" { "from" } else { "to" };
-        let header_line = safe_line(&format!("{at}  {kind} {direction_word} {peer} ({state})"));
-        let mut paragraph = screen.paint(TextStyle::Strong, &header_line) + "\n";
+        let exchange = self.exchange.as_ref();
+        let author = exchange.map_or(&MessageAuthor::Agent, |exchange| &exchange.author);
+        let kind = match exchange.map(|exchange| exchange.role) {
+            Some(MessageRole::Question) => "question",
+            Some(MessageRole::Answer) => "answer",
+            Some(MessageRole::Note) | None => &kind,
+        };
+        let route = match (way.as_str(), author.person_name(names)) {
+            ("in", name) => format!("{kind} from {}", name.unwrap_or(peer)),
+            (_, Some(_)) => format!("your {kind} to {peer}"),
+            (_, None) => format!("{kind} to {peer}"),
+        };
+        let answered = self.status_author.person_name(names).map(|name| format!(" by {name}"));
+        let header_line = format!("{at}  {route} ({state}{})", answered.unwrap_or_default());
+        let mut paragraph = screen.paint(TextStyle::Strong, &safe_line(&header_line)) + "\n";
+
+        if let Some(earlier) = exchange.and_then(|exchange| exchange.earlier.as_ref()) {
+            // It starts left of the text, so that no text can imitate it.
+            let quote = truncate_to_width(&format!("Re: {}", earlier.summary()), screen.columns());
+            paragraph += &(screen.paint(TextStyle::Dim, &quote) + "\n");
+        }
         for (margin, parts) in [("  ", &self.said), ("  > ", &self.results)] {
             for part in parts {
                 for row in wrap_with_prefix(screen.columns(), margin, margin, &part.text()) {

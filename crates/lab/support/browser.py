@@ -39,10 +39,10 @@ def tunnel(person: Person) -> list[str]:
 class Browser:
     """One browser profile. With HARNESS_LAB_SCREENSHOTS=FOLDER, `check` saves screenshots there."""
 
-    def __init__(self, lab: Lab) -> None:
+    def __init__(self, lab: Lab, profile: str = "profile") -> None:
         env = {"NODE_PATH": str(node_modules()), "CHROMIUM": shutil.which("chromium"), "PATH": "/usr/bin:/bin"}
         env |= {"HOME": str(lab.dir), "TMPDIR": str(lab.dir)}
-        command = [shutil.which("node"), pathlib.Path(__file__).with_name("browser.cjs"), lab.dir / "profile"]
+        command = [shutil.which("node"), pathlib.Path(__file__).with_name("browser.cjs"), lab.dir / profile]
         self._node = subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
     def run(self, body: str, *args: object) -> Any:
@@ -55,6 +55,29 @@ class Browser:
     def open(self, url: str) -> None:
         self.run("await page.goto(args[0])", url)
 
+    def close(self) -> None:
+        """Quits the browser. Another one can then open its profile."""
+        self.run("await context.close()")
+        self._node.kill()
+        self._node.wait()
+
+    def drop_actions(self, after_arrival: bool) -> None:
+        """Breaks the connection of every action that has a text, before or after the server has got it."""
+        drop = """service.dropped = 0
+            await page.route('**/api/act', async (route) => {
+                if (!route.request().postDataJSON().text) return route.continue()
+                if (args[0]) await route.fetch()
+                await route.abort('connectionreset')
+                service.dropped += 1
+            })"""
+        self.run(drop, after_arrival)
+
+    def wait_for_drop(self) -> None:
+        assert until(lambda: self.run("return service.dropped"))
+
+    def stop_dropping(self) -> None:
+        self.run("await page.unrouteAll({behavior: 'ignoreErrors'})")
+
     def pair(self, person: Person) -> None:
         self.open(person.cli("web", "pair")["url"])
         self.run("await page.waitForSelector('#content > *')")
@@ -66,6 +89,11 @@ class Browser:
 
     def tap(self, name: str, role: str = "button") -> None:
         self.run("await page.getByRole(args[1], {name: new RegExp(`^${args[0]}`)}).last().tap()", name, role)
+
+    def tap_on_card(self, words: str, name: str) -> None:
+        """Taps a button of the last card that has these words."""
+        card = "page.locator('article').filter({hasText: args[0], has: page.getByRole('button', {name: args[1]})})"
+        self.run(f"await {card}.last().getByRole('button', {{name: args[1]}}).tap()", words, name)
 
     def type(self, label: str, text: str) -> None:
         self.run("await page.getByRole('textbox', {name: args[0]}).fill(args[1])", label, text)

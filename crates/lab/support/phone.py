@@ -2,6 +2,7 @@
 
 import http.client
 import json
+from urllib.parse import quote
 
 PORT = 7424
 
@@ -17,3 +18,8 @@ def post(name, body=None, token=None, **headers):
 
 def new_token(person):
     return json.loads(post("pair", {"code": person.cli("web", "pair")["code"], "name": "script"})[1])["token"]
+
+
+def open_conversation(phone, **target):
+    """Opens a view of a paired browser, such as `agent="bob/cli@desk"` or `room="dm:bob"`."""
+    phone.run("await page.evaluate((hash) => { location.hash = hash }, args[0])", f"open/{quote(json.dumps(target))}")

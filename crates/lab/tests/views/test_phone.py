@@ -161,7 +161,7 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     assert phone.run("return page.inputValue('#text')") == "A draft."
     bob.cli("web", "remove", "browser")
     phone.shows("This browser is no longer paired.")
-    assert "No, thanks." not in phone.text
+    assert "No, thanks." not in phone.text and phone.run("return page.evaluate(() => localStorage.length)") == 0
 
 
 def test_a_long_input_is_shown_exactly_and_its_start_is_repeated_before_it_is_allowed(lab):

@@ -70,7 +70,8 @@ impl AnswerArgs {
         match text {
             // Without an id, the question may be another one than the person has in mind.
             Some(text) if self.id.is_some_and(|id| question.has_id(&id)) => {
-                if context.prints_for_person() {
+                // The answer to the person's own agent is a plain reply, which prints its own heading.
+                if context.prints_for_person() && question.exchange.answerable {
                     context.print_note(&question.reply_heading());
                 }
                 question.send_answer(context, text).await

@@ -20,7 +20,7 @@ use crate::help::complete;
 use crate::input::address::CliRecipient;
 use crate::input::item::MailboxItemRef;
 use crate::mail::asking::{self, AskWaitRules};
-use crate::mail::exchange::{PersonsExchangeReader, describe_reply, format_sender};
+use crate::mail::exchange::{PersonsExchangeReader, format_sender};
 use crate::mail::last_chat;
 use crate::mail::last_read::LastRead;
 use crate::mail::mailbox::{self, CliMailbox};
@@ -88,11 +88,6 @@ impl ReplyArgs {
         };
 
         let shown = PersonsExchangeReader::new(context, &link).load(target.id).await;
-        if let Some(shown) = &shown {
-            let names = link.fetch_display_names(&target).await;
-            context.print_note(&describe_reply(&names, &target, shown));
-        }
-
         let should_wait = !self.no_wait && id.is_none();
         let text = self.text.as_deref().unwrap_or_default();
         let asks_colleague = shown.is_some_and(|shown| shown.reply_asks(text, should_wait));

@@ -6,6 +6,9 @@ use std::borrow::Borrow as _;
 use messaging_actions::exchange::{ExchangeMessage, ExchangeReader, MessageAuthor, reply_heading};
 use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
+use messaging_ipc::call;
+use messaging_ipc::methods::inbox::GetItem;
+use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
 
 use crate::context::{CliContext, DaemonLink};
@@ -36,11 +39,19 @@ pub(crate) fn format_sender(
     }
 }
 
-/// Says what a reply to a received message answers.
-pub(crate) fn describe_reply(
-    names: &DisplayNames,
-    item: &InboxItem,
-    message: &ExchangeMessage,
-) -> String {
-    reply_heading(message.role, &format_sender(names, item, Some(message)), &message.summary)
+/// Shows the person what their reply to a received message answers.
+pub(crate) async fn print_reply_heading(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
+    key: &SessionKey,
+    id: Ulid,
+) {
+    let params = GetItem { key: key.clone(), id, message: false };
+    if let Some(message) = PersonsExchangeReader::new(context, link).load(id).await
+        && let Ok(entry) = link.call::<call::InboxGet>(&params).await
+    {
+        let names = link.fetch_display_names(&entry.item).await;
+        let sender = format_sender(&names, &entry.item, Some(&message));
+        context.print_note(&reply_heading(message.role, &sender, &message.summary));
+    }
 }

@@ -41,7 +41,7 @@ use crate::input::address::{CliRecipient, reported_name};
 use crate::input::body::{self, TextPurpose};
 use crate::input::item::MailboxItemRef;
 use crate::mail::mailbox::CliMailbox;
-use crate::mail::{files, waiting};
+use crate::mail::{exchange, files, waiting};
 use crate::terminal::render::CliOutput;
 use chat_report::{report_chat_status, stranger_email};
 pub(crate) use interrupted::{CHECK_SENT, explain_unknown_outcome};
@@ -353,6 +353,9 @@ impl MessageArgs {
             Some(item) => Some(item.message(&link, &mailbox_key, false).await?),
             None => None,
         };
+        if let Some(id) = reply_to {
+            exchange::print_reply_heading(context, &link, &mailbox_key, id).await;
+        }
         if follows {
             // Subscribe before sending, so that no delivery event is missed.
             link.call::<call::EventsSubscribe>(&KeyOnly { key: mailbox_key.clone() }).await?;

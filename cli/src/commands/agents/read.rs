@@ -200,8 +200,7 @@ pub(in crate::commands) async fn with_mail_of(
                 let mut text = format!("{} and {with}:\n", context.screen.format_own_agent(agent));
                 let full_entries = transcript::fetch_full_entries(context, &link, &entries).await?;
                 text += &transcript::render(&context.screen, &names, &full_entries);
-                if let Some(EntryCursor { at, id }) =
-                    entries.first().filter(|_| more).map(ConvEntry::cursor)
+                if more && let Some(EntryCursor { at, id }) = entries.first().map(ConvEntry::cursor)
                 {
                     text += &format!(
                         "Older messages are not shown. To see them, run:\n\

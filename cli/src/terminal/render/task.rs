@@ -28,7 +28,7 @@ pub(crate) fn report_task(
     let mut text = render_facts(screen, &ItemDetail::of_task(names, task));
     let status = fencer.fence_status_text(&task.status);
     if !status.is_empty() {
-        let body = DisplayedBody::of_task_status(task).filter(|_| screen.tty);
+        let body = if screen.tty { DisplayedBody::of_task_status(task) } else { None };
         let heading = body.map_or("Status".to_owned(), |body| body.status_heading(names));
         text += &render_section(screen, &heading, &status, "");
     }

@@ -106,7 +106,7 @@ impl DeviceOverview {
     /// Returns the question that any text in this conversation would answer. An agent's question is closed by the
     /// person's next message, but a colleague's only by a reply to it.
     pub fn implied_answer(&self, thread: &ConversationRef) -> Option<ReplyTarget> {
-        self.newest_question(thread).filter(|_| !self.is_between_people(thread))
+        if self.is_between_people(thread) { None } else { self.newest_question(thread) }
     }
 
     fn build_target(

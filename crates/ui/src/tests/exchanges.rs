@@ -173,7 +173,7 @@ fn an_open_answer_is_shown_from_its_start_and_gets_the_reply_although_it_is_read
 }
 
 #[test]
-fn a_colleagues_own_answer_has_their_name_and_its_reply_says_what_it_follows_up() {
+fn answer_of_a_colleague_is_shown_under_that_name_and_quoted_above_a_follow_up() {
     let mut overview = with_answers(1..=1);
     overview.attention.exchanges[0].peer = of(peer("bob", "review"));
     overview.attention.exchanges[0].answered_by_person = true;

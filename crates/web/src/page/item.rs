@@ -53,7 +53,7 @@ pub(super) fn draw(detail: ItemDetail) -> (WebCard, Vec<WebButton>) {
             (Some(button), UserAction::Send(..)) if button.input.is_none() => {
                 // A task's page has one text field, which answers whatever the task asks.
                 let is_reply = matches!(button.action, WebAction::FollowUp(..));
-                sends.push(WebButton { confirm: button.confirm.filter(|_| is_reply), ..button })
+                sends.push(if is_reply { button } else { WebButton { confirm: None, ..button } })
             }
             (Some(button), _) => card.buttons.push(button),
             (None, UserAction::Answer(_, Answer::Always)) => {

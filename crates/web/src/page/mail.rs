@@ -22,7 +22,7 @@ pub(super) fn cards(
     let (ConvEntry::Mail { id, at, direction, .. } | ConvEntry::Task { id, at, direction, .. }) =
         *entry;
     let is_outgoing = direction == Direction::Out;
-    let reply = overview.reply_target(shown).filter(|_| session.as_str() == MAILBOX);
+    let reply = if session.as_str() == MAILBOX { overview.reply_target(shown) } else { None };
     let is_open = reply.as_ref().is_some_and(|reply| reply.role == MessageRole::Question);
     let (tag, open) = match entry {
         ConvEntry::Task { state, .. } => (rows::task_tag(*state), Some(WebDetailTarget::Task(id))),
@@ -54,7 +54,7 @@ pub(super) fn cards(
         ..card(DisplayedBodyKind::Message, author, is_outgoing, at)
     };
     let is_completed = matches!(entry, ConvEntry::Task { state: TaskState::Completed, .. });
-    let result = bodies_of(DisplayedBodyKind::Result).next().filter(|_| is_completed);
+    let result = if is_completed { bodies_of(DisplayedBodyKind::Result).next() } else { None };
     let Some(answer) = result.or_else(|| bodies_of(DisplayedBodyKind::Status).next()) else {
         return vec![WebCard { tag, open, ..request }];
     };

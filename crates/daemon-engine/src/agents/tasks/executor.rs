@@ -138,7 +138,9 @@ pub(crate) fn apply_report(
         if let Some((message, delay)) = message.as_mut().zip(report.delay) {
             message["metadata"] = json!({REPLY_EXTENSION: {"delay": delay.as_str()}});
         }
-        if let Some(message) = message.as_mut().filter(|_| report.is_by_person) {
+        if report.is_by_person
+            && let Some(message) = &mut message
+        {
             message["metadata"] = json!({REPLY_EXTENSION: {"byPerson": true}});
         }
         let status = super::build_status(state, message, changed_at);

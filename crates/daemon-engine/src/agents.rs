@@ -10,6 +10,7 @@ pub(crate) mod held_messages;
 pub(crate) mod mail_deletion;
 pub(crate) mod news;
 pub(crate) mod offers;
+mod open_requests;
 pub(crate) mod own_state;
 pub(crate) mod presence;
 pub(crate) mod shares;

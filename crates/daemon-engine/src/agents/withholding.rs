@@ -29,7 +29,7 @@ use serde_json::Value;
 use crate::access::Permit;
 use crate::access::reading::{ItemRights, was_taken_up};
 use crate::agents::tasks::{endings, executor};
-use crate::agents::wake;
+use crate::agents::{open_requests, wake};
 use crate::clients::sessions::shares::add_ended_beside;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
@@ -38,7 +38,9 @@ use crate::store::conversations::ConversationId;
 use crate::store::inbox::{InboxRow, ItemEvent, ItemKind};
 use crate::store::sessions::SessionRow;
 use crate::store::tasks::TaskRow;
-use crate::store::{conversations, inbox, news, request_approvals, sessions, tasks, waiting_mail};
+use crate::store::{
+    conversations, inbox, news, reminders, request_approvals, sessions, tasks, waiting_mail,
+};
 use crate::transport::receipts;
 use crate::turn::ctx::TurnContext;
 
@@ -96,6 +98,7 @@ pub(crate) fn on_conversation_changed(
     session: &SessionRow,
 ) -> Result<(), StoreError> {
     conversations::take_waiting_approvals(cx.tx, session)?;
+    let unanswered = reminders::record_interruption(cx.tx, session.id, cx.now.wall)?;
     for item in waiting_mail::unfinished(cx.tx, session.id, cx.wall())? {
         let rights = engine.rules(cx).rights_of(&item, session)?;
         if rights != ItemRights::UNCHANGED
@@ -104,6 +107,7 @@ pub(crate) fn on_conversation_changed(
             apply_rights(engine, cx, &item, rights)?;
         }
     }
+    open_requests::show_again(engine, cx, session, &unanswered)?;
     recheck_withheld(engine, cx, Some(&session.name))
 }
 

@@ -129,6 +129,9 @@ pub(super) fn settle(
     let session = call.session()?.id;
     let selection =
         pending_delivery::PendingDeliveryFilter { up_to: params.up_to, peer: params.peer.as_ref() };
+    if params.interrupted {
+        reminders::record_interruption(cx.tx, session, cx.now.wall)?;
+    }
     if params.sent {
         pending_delivery::confirm(engine, cx, session, selection)?;
     } else {

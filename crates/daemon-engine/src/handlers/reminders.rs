@@ -20,7 +20,7 @@ use crate::agents::tasks::executor::{self, DAEMON, ExecutorReport};
 use crate::clients::views;
 use crate::engine::DaemonEngine;
 use crate::store::inbox::{InboxRow, ItemEvent, UnseenItemFilter};
-use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord};
+use crate::store::reminders::{self, AnswerDelayReason, ReminderRecord, TurnInterruption};
 use crate::store::sessions::SessionRow;
 use crate::store::tasks;
 use crate::store::{awaited, held_sends, inbox, kv, stalled, workers};
@@ -171,7 +171,12 @@ fn choose_reminder_action(
         {
             ReminderAction::Wait
         }
-        () if is_mail && record.is_typed && !ending.said.is_empty() => ReminderAction::Reply,
+        () if is_mail && record.is_typed && !texts_about(record, &ending.said).0.is_empty() => {
+            ReminderAction::Reply
+        }
+        () if is_non_question_mail && record.interruption == TurnInterruption::Unmentioned => {
+            ReminderAction::TellQuietly
+        }
         () if is_non_question_mail => ReminderAction::Close,
         // The agent's person is shown its last text. Nobody would see a stalled task of their own.
         () if has_just_reported && !has_own_consent_class(row) => ReminderAction::Wait,
@@ -191,10 +196,12 @@ fn apply_step(
     row: &InboxRow,
     record: &ReminderRecord,
 ) -> Result<(), StoreError> {
-    let final_text = ending.said.as_str();
-    let combined_text = join_agent_texts(&record.said, final_text);
-    let (said, so_far) =
-        if has_own_consent_class(row) { (final_text, combined_text.as_str()) } else { ("", "") };
+    let (final_text, combined_text) = texts_about(record, &ending.said);
+    let (said, so_far, error) = if has_own_consent_class(row) {
+        (final_text, combined_text.as_str(), ending.said.as_str())
+    } else {
+        ("", "", "")
+    };
     let delay = if let ReminderAction::Late(delay) = step { Some(delay) } else { None };
     inbox::apply(cx.tx, &row.id, ItemEvent::Delayed(delay))?;
     if let Some(task) = &row.task_id {
@@ -211,7 +218,10 @@ fn apply_step(
         ReminderAction::Wait => return Ok(()),
         ReminderAction::Late(_) if record.told == delay => return Ok(()),
         ReminderAction::Remind => {
-            return inbox::apply(cx.tx, &row.id, ItemEvent::Reminded(&combined_text));
+            // An unrelated text is stored too, so that it can be removed if the harness repeats it.
+            let is_related = record.interruption == TurnInterruption::Uninterrupted;
+            let text = if is_related { &combined_text } else { &ending.said };
+            return inbox::apply(cx.tx, &row.id, ItemEvent::Reminded(text));
         }
         ReminderAction::Close => return inbox::apply(cx.tx, &row.id, ItemEvent::Reported),
         ReminderAction::TellQuietly => {
@@ -221,7 +231,7 @@ fn apply_step(
             return split_refusal(reply_result).map(drop);
         }
         ReminderAction::Late(delay @ AnswerDelayReason::Failure) => {
-            (TaskState::InputRequired, build_notice_parts(delay.notice(), "The error", said))
+            (TaskState::InputRequired, build_notice_parts(delay.notice(), "The error", error))
         }
         ReminderAction::Late(delay @ AnswerDelayReason::Background) => {
             (TaskState::Working, build_notice_parts(delay.notice(), "It said", said))
@@ -337,6 +347,19 @@ fn build_notice_parts(notice: &str, label: &str, said: &str) -> Value {
     match said {
         "" => json!([{"text": notice}]),
         _ => json!([{"text": format!("{notice} {label}:")}, {"text": said}]),
+    }
+}
+
+/// Returns the part of a turn's last text that may answer an item, and all such text so far. Only a turn that was shown
+/// the item, or reminded of it, can answer it (R72).
+fn texts_about<'a>(record: &ReminderRecord, last_text: &'a str) -> (&'a str, String) {
+    match record.interruption {
+        TurnInterruption::Uninterrupted => (last_text, join_agent_texts(&record.said, last_text)),
+        TurnInterruption::Unmentioned => ("", record.said.clone()),
+        TurnInterruption::Reminded => {
+            let text = last_text.strip_prefix(&record.said).unwrap_or(last_text).trim();
+            (text, text.to_owned())
+        }
     }
 }
 

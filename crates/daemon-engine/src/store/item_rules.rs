@@ -25,6 +25,24 @@ pub(super) enum ItemOutcome {
     Excluded = 3,
 }
 
+/// Whether the turn that was shown an item has ended before its time: the column `interrupted`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum TurnInterruption {
+    #[default]
+    Uninterrupted = 0,
+    /// No later turn has been shown the item.
+    Unmentioned = 1,
+    /// A later turn was reminded of it. What that turn said before the reminder is about something else.
+    Reminded = 2,
+}
+
+impl fmt::Display for TurnInterruption {
+    /// Writes the stored value, for use in SQL.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        (*self as u8).fmt(f)
+    }
+}
+
 impl fmt::Display for ItemApproval {
     /// Writes the stored value, for use in SQL.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

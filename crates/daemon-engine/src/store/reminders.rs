@@ -6,7 +6,8 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
 
 use super::columns::ColumnReader;
-use super::inbox::{self, COLUMNS, InboxRow, UnseenItemFilter, audience_sql};
+use super::inbox::{self, COLUMNS, InboxRow, ItemEvent, UnseenItemFilter, audience_sql};
+pub(crate) use super::item_rules::TurnInterruption;
 use super::sessions::SessionId;
 use super::stalled::OPEN;
 
@@ -21,6 +22,29 @@ pub(crate) fn items_needing_answer(
     audience: UnseenItemFilter<'_>,
     now: Ms,
 ) -> Result<Vec<InboxRow>, StoreError> {
+    oldest_items_needing_answer(view, session, audience, now, 20)
+}
+
+/// Records that the turn that was shown those items has ended before its time, and returns all of them.
+pub(crate) fn record_interruption(
+    tx: &mut StoreTx<'_>,
+    session: SessionId,
+    now: Ms,
+) -> Result<Vec<InboxRow>, StoreError> {
+    let items = oldest_items_needing_answer(tx, session, UnseenItemFilter::All, now, i64::MAX)?;
+    for item in &items {
+        inbox::apply(tx, &item.id, ItemEvent::Interrupted)?;
+    }
+    Ok(items)
+}
+
+fn oldest_items_needing_answer(
+    view: &StoreReader<'_>,
+    session: SessionId,
+    audience: UnseenItemFilter<'_>,
+    now: Ms,
+    limit: i64,
+) -> Result<Vec<InboxRow>, StoreError> {
     let (peer_turn, person) = audience.sql_params();
     let sql = format!(
         "SELECT {COLUMNS} FROM inbox WHERE session_id = ?1 AND {}
@@ -28,16 +52,16 @@ pub(crate) fn items_needing_answer(
            AND CASE WHEN task_id IS NULL OR task_id IN (SELECT task FROM workers WHERE session_id = ?1)
              THEN (require_reply IS NOT NULL OR typed
                  OR (consent = 'self' AND task_id IS NULL AND reply_to IS NULL AND relation IS NULL))
+               AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
                AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.session_id = ?1 AND NOT automatic
-                 AND (sent.reply_to = inbox.id OR (require_reply IS NULL AND ts >= arrived_at
-                   AND to_device = from_device AND to_agent = from_agent)))
+                 AND require_reply IS NULL AND ts >= arrived_at AND to_device = from_device AND to_agent = from_agent)
              ELSE EXISTS (SELECT 1 FROM tasks WHERE tasks.id = task_id AND role = 'executor' AND {OPEN})
                AND seq = (SELECT max(seq) FROM inbox AS other WHERE other.session_id = ?1 AND other.task_id = inbox.task_id)
            END
-         ORDER BY seq LIMIT 20",
+         ORDER BY seq LIMIT ?5",
         audience_sql()
     );
-    view.rows(&sql, params![session.0, peer_turn, person, now.as_i64()], inbox::read)
+    view.rows(&sql, params![session.0, peer_turn, person, now.as_i64(), limit], inbox::read)
 }
 
 /// Whether the session is waiting for a task, worker or question that it started at or after
@@ -73,6 +97,7 @@ pub(crate) struct ReminderRecord {
     pub(crate) is_typed: bool,
     /// The delay that its sender was last told of.
     pub(crate) told: Option<AnswerDelayReason>,
+    pub(crate) interruption: TurnInterruption,
 }
 
 /// Why an answer has not come yet.
@@ -115,7 +140,8 @@ impl AnswerDelayReason {
 
 /// Reads an item's record.
 pub(crate) fn load_record(view: &StoreReader<'_>, id: &Ulid) -> Result<ReminderRecord, StoreError> {
-    let sql = "SELECT reminders, coalesce(said, ''), typed, told FROM inbox WHERE id = ?1";
+    let sql =
+        "SELECT reminders, coalesce(said, ''), typed, told, interrupted FROM inbox WHERE id = ?1";
     let row = view.row(sql, params![id.as_str()], |row| {
         let mut columns = ColumnReader::of(row);
         Ok(ReminderRecord {
@@ -123,6 +149,13 @@ pub(crate) fn load_record(view: &StoreReader<'_>, id: &Ulid) -> Result<ReminderR
             said: columns.text()?,
             is_typed: columns.flag()?,
             told: columns.variant_or_none(AnswerDelayReason::parse)?,
+            interruption: match columns.count()? {
+                stored if stored == TurnInterruption::Uninterrupted as u64 => {
+                    TurnInterruption::Uninterrupted
+                }
+                stored if stored == TurnInterruption::Reminded as u64 => TurnInterruption::Reminded,
+                _ => TurnInterruption::Unmentioned,
+            },
         })
     })?;
     Ok(row.unwrap_or_default())

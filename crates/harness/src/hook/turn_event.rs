@@ -125,7 +125,7 @@ impl HookHandler<'_> {
             {
                 provider::window::record_in_hook(session_file, &session.registered.name);
             }
-            self.settle_pending_delivery(&mut session, step.proof, hook_state.is_scheduled(event))?;
+            self.settle_pending_delivery(&mut session, step.proof, hook_state)?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {
                 self.post_turn_text(&mut session);
@@ -195,11 +195,11 @@ impl HookHandler<'_> {
         &self,
         session: &mut HookDaemonSession<'_>,
         proof: NewsDeliveryProof,
-        is_scheduled: bool,
+        shown: &HookState,
     ) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
-        if self.event.kind.is_human_prompt() && peer.is_none() && !is_scheduled {
+        if self.event.kind.is_human_prompt() && peer.is_none() && !shown.is_scheduled(&self.event) {
             // This empty update tells the daemon that the person acted, which resets the loop
             // guard's budget.
             let repo = Nullable::Absent;
@@ -213,7 +213,16 @@ impl HookHandler<'_> {
             NewsDeliveryProof::Sent(up_to) => (true, up_to),
             NewsDeliveryProof::Lost => (false, None),
         };
-        session.daemon.call::<NewsSettle>(&SettleNews { key, sent, up_to, peer }).ok().map(drop)
+        let interrupted = peer.is_none()
+            && match self.event.kind {
+                // A prompt proves something only about a turn that has not finished.
+                HookEventKind::Prompt(_) => true,
+                // A prompt that waited in the harness's queue has had its turn before the reminder's.
+                HookEventKind::Stop { .. } => shown.reminder.is_some(),
+                _ => false,
+            };
+        let settle_params = SettleNews { key, sent, up_to, peer, interrupted };
+        session.daemon.call::<NewsSettle>(&settle_params).ok().map(drop)
     }
 
     /// Sends the daemon the person's prompt or the model's last answer, if the session allows

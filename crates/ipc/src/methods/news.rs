@@ -73,6 +73,10 @@ pub struct SettleNews {
     /// Limits the call to entries from this guarded person.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<PersonId>,
+    /// Whether another turn has come between the open requests and their answers, for example after Esc. Its last
+    /// text then answers none of them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub interrupted: bool,
 }
 
 /// Waits until the session is idle and has news that may wake it.

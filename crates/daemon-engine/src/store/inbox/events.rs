@@ -13,6 +13,7 @@ use crate::store::exchanges::UNANSWERED;
 use crate::store::item_rules::IS_GUARDED;
 use crate::store::item_rules::ItemApproval::{ToAct, ToAnswer, Unapproved};
 use crate::store::item_rules::ItemOutcome::{Declined, Excluded, Open, Reported};
+use crate::store::item_rules::TurnInterruption::{self, Uninterrupted, Unmentioned};
 use crate::store::reminders::AnswerDelayReason;
 use crate::store::sessions::SessionId;
 use crate::store::stalled::OPEN;
@@ -53,6 +54,8 @@ pub(crate) enum ItemEvent<'a> {
     Notified,
     /// The agent was reminded to answer it. The text is what the agent has said so far.
     Reminded(&'a str),
+    /// The turn that was shown it has ended before its time.
+    Interrupted,
     /// Its sender was told of a delay, or the delay is over.
     Delayed(Option<AnswerDelayReason>),
     /// It needs no further reminder.
@@ -72,8 +75,8 @@ pub(crate) enum ItemEvent<'a> {
 pub(crate) enum InboxEvent<'a> {
     /// The session's conversation has ended, so the items that it saw only as pointers are unseen again.
     ConversationEnded(SessionId),
-    /// A new session takes over the address. It gets the unread items, the requests of open tasks, and other people's
-    /// open questions that arrived after `since`.
+    /// A new session takes over the address. It gets the unread items, the messages of open tasks, and the open
+    /// questions that expire after `since`.
     TakenOver {
         from: SessionId,
         to: SessionId,
@@ -110,15 +113,18 @@ pub(crate) fn apply(
 ) -> Result<(), StoreError> {
     let id = item.as_str();
     let set = |columns: &str| format!("UPDATE inbox SET {columns} WHERE id = ?1");
+    let reminded = TurnInterruption::Reminded;
+    let shown =
+        || format!("interrupted = iif(interrupted = {Unmentioned}, {Uninterrupted}, interrupted)");
     match event {
         ItemEvent::Advanced(stage, at) => tx.execute(
-            &set("stage = ?2, read_at = iif(?2 = 'read', ?3, read_at)"),
+            &set(&format!("stage = ?2, read_at = iif(?2 = 'read', ?3, read_at), {}", shown())),
             params![id, stage.as_str(), at.as_i64()],
         ),
         ItemEvent::Retracted(stage) => {
             tx.execute(&set("stage = ?2, read_at = NULL, fetched = 1"), [id, stage.as_str()])
         }
-        ItemEvent::PointerShown => tx.execute(&set("pointed = 1"), [id]),
+        ItemEvent::PointerShown => tx.execute(&set(&format!("pointed = 1, {}", shown())), [id]),
         ItemEvent::PointerRetracted => tx.execute(&set("pointed = 0"), [id]),
         ItemEvent::Fetched => {
             tx.execute(&(set("fetched = 1") + " AND stage = 'delivered' AND NOT fetched"), [id])
@@ -127,7 +133,8 @@ pub(crate) fn apply(
             tx.execute("DELETE FROM news WHERE id = ?1", [id])?;
             let columns = format!(
                 "fetched = fetched OR pointed OR stage <> 'delivered', stage = 'delivered',
-                 read_at = NULL, pointed = 0, reported = {Open}, reminders = 0"
+                 read_at = NULL, pointed = 0, reported = {Open}, reminders = 0, said = NULL,
+                 interrupted = {Uninterrupted}"
             );
             tx.execute(&set(&columns), [id])
         }
@@ -155,8 +162,18 @@ pub(crate) fn apply(
         ItemEvent::ShownToPerson => tx.execute(&set("shown_to_person = 1"), [id]),
         ItemEvent::Notified => tx.execute(&set("notified = 1"), [id]),
         ItemEvent::Reminded(said) => {
-            tx.execute(&set("reminders = reminders + 1, said = ?2"), [id, said])
+            let columns = format!(
+                "reminders = reminders + 1, said = ?2,
+                 interrupted = iif(interrupted = {Uninterrupted}, interrupted, {reminded})"
+            );
+            tx.execute(&set(&columns), [id, said])
         }
+        ItemEvent::Interrupted => tx.execute(
+            &set(&format!(
+                "said = iif(interrupted = {reminded}, NULL, said), interrupted = {Unmentioned}"
+            )),
+            [id],
+        ),
         ItemEvent::Delayed(delay) => tx.execute(
             &(set("told = ?2") + " AND told IS NOT ?2"),
             params![id, delay.map(AnswerDelayReason::as_str)],
@@ -185,20 +202,19 @@ pub(crate) fn apply_to_many(tx: &mut StoreTx<'_>, event: InboxEvent<'_>) -> Resu
             [session.0],
         ),
         InboxEvent::TakenOver { from, to, since } => {
-            // Move the questions that were read but not answered, because their senders still wait. Only guarded ones
-            // are shown again, because the person approves them for the new conversation.
+            // Move the questions that were read but not answered, because their senders still wait. A guarded one
+            // becomes unread, because the person approves it for the new conversation.
             let questions = format!(
                 "UPDATE inbox SET session_id = ?2, stage = iif({IS_GUARDED}, 'delivered', stage),
                    pointed = 0, fetched = 1
-                 WHERE session_id = ?1 AND stage = 'read' AND consent IS NOT 'self'
-                   AND arrived_at > ?3 AND {UNANSWERED}"
+                 WHERE session_id = ?1 AND stage = 'read' AND exp > ?3 AND {UNANSWERED}"
             );
             tx.execute(&questions, params![from.0, to.0, since.as_i64()])?;
 
-            // A task's request records how the task may run, so it moves even if it was read.
+            // An open task's messages say what to do and how it may run, so they move even if they were read.
             let rest = format!(
                 "UPDATE inbox SET session_id = ?2 WHERE session_id = ?1
-                   AND (stage <> 'read' OR id IN (SELECT request_id FROM tasks
+                   AND (stage <> 'read' OR task_id IN (SELECT id FROM tasks
                      WHERE session_id = ?1 AND role = 'executor' AND {OPEN}))"
             );
             tx.execute(&rest, [from.0, to.0])

@@ -8,6 +8,11 @@ pub(super) const SCHEMA_14: SchemaMigration = SchemaMigration {
     steps: &[
         MigrationStep::Column { table: "held_sends", name: "outcome", decl: "TEXT" },
         MigrationStep::Column { table: "sent", name: "conversation", decl: "TEXT" },
+        MigrationStep::Column {
+            table: "inbox",
+            name: "interrupted",
+            decl: "INTEGER NOT NULL DEFAULT 0",
+        },
         MigrationStep::Create(MAIL_WITH_FILES),
         MigrationStep::Create(SHORT_IDS),
         MigrationStep::Create(ORDER_AND_SHORT_WORDS),

@@ -65,6 +65,9 @@ pub(crate) struct McpServerArgs {
     /// Let mail start a turn where no hook can: in a new Codex window, in Qwen Code, and in an editor on the Agent SDK
     #[arg(long)]
     pub(crate) wake: bool,
+    /// Register as a headless run, which inherits no closed window's address or mail. Supported harnesses are detected
+    #[arg(long)]
+    pub(crate) headless: bool,
     /// Save tokens: return results as short text instead of JSON, and list no output schemas
     #[arg(long)]
     pub(crate) compact: bool,

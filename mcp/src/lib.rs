@@ -151,6 +151,7 @@ impl PreparedMcpServer {
             files: args.attachment_policy(environment, &socket_location),
             workers: args.workers,
             wake: args.wake,
+            is_script: args.headless,
             cwd: environment.folder.clone(),
             channels: args.channels.clone(),
         };

@@ -55,6 +55,8 @@ pub(crate) struct McpSessionOptions {
     pub(crate) workers: bool,
     /// Whether mail may start the first turn.
     pub(crate) wake: bool,
+    /// Whether the command line says that the host is a headless run.
+    pub(crate) is_script: bool,
     pub(crate) cwd: Option<PathBuf>,
     pub(crate) channels: Vec<ChannelName>,
 }
@@ -311,6 +313,7 @@ impl McpDaemonLink {
                     ticket_file: self.options.ticket_file.clone(),
                     cwd: self.options.cwd.clone(),
                     channels: self.options.channels.clone(),
+                    is_script: self.options.is_script,
                 },
             );
             if session_file.is_none() {
@@ -391,6 +394,9 @@ impl McpDaemonLink {
             // Send the current state, so that a restarted daemon does not wake a busy agent.
             state: self.with_session_file(SessionFile::state),
             ticket: self.read_ticket()?,
+            headless: self
+                .with_session_file(SessionFile::is_script)
+                .unwrap_or(self.options.is_script),
             ..Register::new(key.clone(), self.agent().clone())
         };
         let folder =

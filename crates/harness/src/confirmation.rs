@@ -32,7 +32,7 @@ pub fn has_dialog(harness: Harness, client: &str, version: &str) -> bool {
 pub fn model_run(harness: Option<Harness>) -> ModelRun {
     let host = ProcessAncestry::current().and_then(|family| family.host());
     let is_headless = harness.zip(host).is_some_and(|(harness, host)| match harness {
-        Harness::Codex => host.has_argument(&["exec", "e"]),
+        Harness::Codex => (harness.row().hooks.is_script)(host),
         _ => (harness.row().hooks.is_headless)(host),
     });
     if is_headless { ModelRun::Headless } else { ModelRun::Window }

@@ -253,6 +253,9 @@ impl HookHandler<'_> {
         if let Some(file) = &mut session_file {
             self.record_facts(file);
             self.follow_folder_move(file);
+            if let Some(is_script) = self.event.is_script {
+                file.set_script(is_script);
+            }
         }
 
         let find = || session_file.clone();

@@ -111,6 +111,7 @@ impl HookFixture {
             beside: None,
             is_worker: false,
             has_scp_rules: false,
+            is_script: false,
         };
         vec![LoadedSessionFile { record, shown: self.shown() }]
     }

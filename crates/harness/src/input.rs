@@ -309,6 +309,8 @@ pub struct HookEvent {
     pub is_scheduled: bool,
     /// The prompts that timers will submit.
     pub scheduled_prompts: Vec<String>,
+    /// Whether a script sent the prompt, in a harness whose process does not show that.
+    pub is_script: Option<bool>,
 }
 
 impl HookEvent {
@@ -339,6 +341,7 @@ impl HookEvent {
             has_failed: false,
             is_scheduled: false,
             scheduled_prompts: Vec::new(),
+            is_script: None,
         }
     }
 }

@@ -82,6 +82,9 @@ pub struct SessionFileRecord {
     /// Whether the session has rules that only the SCP server enforces. No other program then acts as it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_scp_rules: bool,
+    /// Whether the session is a headless run's, which leaves a window's address alone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_script: bool,
 }
 
 impl SessionFileRecord {
@@ -106,6 +109,7 @@ impl SessionFileRecord {
             state: Some(state),
             ticket,
             beside: self.beside.clone(),
+            headless: self.is_script,
             ..Register::new(self.key.clone(), self.agent.clone())
         };
         Some(with_workspace(register_params, self.cwd.as_deref(), &self.channels))
@@ -127,9 +131,11 @@ pub fn with_workspace(
     channels: &[ChannelName],
 ) -> Register {
     let channels = List::new(channels.to_vec()).ok().filter(|list| !list.is_empty());
-    let Some(AgentWorkspace { folder, repo, branch }) = cwd.map(AgentWorkspace::of) else {
+    let Some(workspace) = cwd.map(AgentWorkspace::of) else {
         return Register { channels, ..register };
     };
+    let named_after_folder = register.headless && register.name == workspace.name();
+    let AgentWorkspace { folder, repo, branch } = workspace;
     let truncate_for_presence =
         |text: Option<String>| Str::new(utf16_cut(&text?, PRESENCE_TEXT)).ok();
     let folder =
@@ -138,6 +144,7 @@ pub fn with_workspace(
         folder,
         repo: truncate_for_presence(repo),
         branch: truncate_for_presence(branch),
+        named_after_folder,
         channels,
         ..register
     }
@@ -169,11 +176,12 @@ impl SessionFile {
     /// Returns `None` if sessions cannot be recorded here, because process ancestry is unavailable
     /// or no folder is private.
     #[must_use]
-    pub fn create(place: &Place, options: SessionFileOptions) -> Option<Self> {
+    pub fn create(place: &Place, mut options: SessionFileOptions) -> Option<Self> {
         let ancestry = ProcessAncestry::current()?;
         let host = ancestry.agents_host()?;
         caller::record_host(host);
         let hooks = Harness::parse(options.agent.as_str()).map(|harness| &harness.row().hooks);
+        options.is_script |= hooks.is_some_and(|hooks| (hooks.is_script)(host));
         let conversation_variable = hooks.and_then(|hooks| hooks.conversation_variable);
         let was_just_cleared = hooks.is_some_and(|hooks| (hooks.was_just_cleared)());
         if conversation_variable.is_some() {
@@ -210,7 +218,8 @@ impl SessionFile {
         let name_prefix = file_name_prefix(place)?;
         remove_stale_files(folder, &name_prefix);
 
-        let SessionFileOptions { key, agent, name, ticket_file, cwd, channels } = options;
+        let SessionFileOptions { key, agent, name, ticket_file, cwd, channels, is_script } =
+            options;
         // A path that is not UTF-8 cannot be stored.
         let cwd = cwd.map(|cwd| PathBuf::from(&*cwd.to_string_lossy()));
         let server = family.me;
@@ -227,6 +236,7 @@ impl SessionFile {
             beside: None,
             is_worker: false,
             has_scp_rules: false,
+            is_script,
         };
 
         let candidate_paths =
@@ -249,6 +259,8 @@ impl SessionFile {
         let is_own = own_file.is_some();
         let path = match own_file.or_else(find_abandoned_file) {
             Some((found, path)) => {
+                // The earlier server may have found out that an editor shows the conversation.
+                record.is_script &= found.is_script;
                 (record.key, record.name, record.is_worker) = if found.is_worker {
                     (found.key, found.name, true)
                 } else {
@@ -287,6 +299,12 @@ impl SessionFile {
         read(&self.path)?.cwd
     }
 
+    /// Whether the session is a headless run's. That can turn out to be an editor.
+    #[must_use]
+    pub fn is_script(&self) -> bool {
+        read(&self.path).map_or(self.record.is_script, |record| record.is_script)
+    }
+
     /// Whether the session's hooks have found that mail can wake its agent.
     #[must_use]
     pub fn can_wake(&self) -> bool {
@@ -323,6 +341,7 @@ impl SessionFile {
     pub fn set_tier(&mut self, tier: SessionTier) {
         if self.record.tier != tier {
             self.record.tier = tier;
+            self.record.is_script = self.is_script();
             // On failure, a hook registers the old tier once, and the server's next call corrects
             // it.
             self.record.write(&self.path).ok_or_log("write the session file");
@@ -353,6 +372,8 @@ pub struct SessionFileOptions {
     pub cwd: Option<PathBuf>,
     /// The channels that the agent was given.
     pub channels: Vec<ChannelName>,
+    /// Whether the session is a headless run's, even if the harness's process does not show that.
+    pub is_script: bool,
 }
 
 /// A session file as a hook finds it.
@@ -376,6 +397,14 @@ impl LoadedSessionFile {
     pub(crate) fn move_to(&mut self, folder: PathBuf) -> std::io::Result<()> {
         self.record.cwd = Some(folder);
         self.record.write(&self.shown.with_extension("seat"))
+    }
+
+    /// Records whether the session is a headless run's.
+    pub(crate) fn set_script(&mut self, is_script: bool) {
+        if std::mem::replace(&mut self.record.is_script, is_script) != is_script {
+            let path = self.shown.with_extension("seat");
+            self.record.write(&path).ok_or_log("write the session file");
+        }
     }
 
     /// Whether the session file is this conversation's.

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_ipc::methods::activity::{Dialog, MOST_WAIT_SECONDS};
 use messaging_ipc::methods::window::LineTiming;
-use messaging_runtime::ancestry::ProcessIdentity;
+use messaging_runtime::ancestry::{self, ProcessIdentity};
 use serde_json::{Value, json};
 
 use crate::input::HookEvent;
@@ -108,6 +108,13 @@ impl Harness {
             harness.row().hooks.mcp_client.is_some_and(|own| name.starts_with(own))
         };
         Self::EVERY.iter().copied().find(is_named)
+    }
+
+    /// Lists its terminal windows in a folder. A script that was started in a terminal is none.
+    pub(crate) fn window_processes(self, folder: &Path) -> Vec<ProcessIdentity> {
+        let mut processes = ancestry::window_processes(self.row().command, folder);
+        processes.retain(|process| !(self.row().hooks.is_script)(*process));
+        processes
     }
 
     /// Whether it calls our hook.
@@ -295,6 +302,9 @@ pub struct HarnessHookSpec {
     /// Checks whether a harness process exits after one prompt. A waiter must not delay such a
     /// process.
     pub(crate) is_headless: fn(ProcessIdentity) -> bool,
+    /// Checks whether neither a window nor an editor shows the process's conversation. Such a run
+    /// must leave a window's address alone.
+    pub(crate) is_script: fn(ProcessIdentity) -> bool,
     /// How an application, such as an editor, drives a process that counts as headless.
     pub(crate) embedding: Option<EmbeddedHarnessSupport>,
     /// The start of its name as an MCP client, if it also starts the servers in Claude Code's
@@ -308,6 +318,8 @@ pub struct HarnessHookSpec {
 /// What a harness's process can do inside an application.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EmbeddedHarnessSupport {
+    /// Checks whether an application drives the process.
+    pub(crate) is_embedded: fn(ProcessIdentity) -> bool,
     /// Checks whether the application is asked about permission prompts while our hook runs.
     pub(crate) asks: fn(ProcessIdentity) -> bool,
     /// Checks whether our MCP server must wake the agent, with [`HarnessHookSpec::start_turn`].
@@ -359,10 +371,21 @@ impl HarnessHookSpec {
         runs_scripts: false,
         start_joins_prompt: false,
         is_headless: |_| false,
+        is_script: |_| false,
         embedding: None,
         mcp_client: None,
         silent_end: None,
     };
+}
+
+/// Whether a harness has no terminal on its standard input, or has the option for a single prompt.
+fn lacks_input_or_has_prompt(host: ProcessIdentity) -> bool {
+    !host.reads_terminal() || host.has_argument(&["-p", "--prompt"])
+}
+
+/// Whether an editor drives a harness through the Agent Client Protocol.
+fn serves_editor(host: ProcessIdentity) -> bool {
+    host.has_argument(&["--acp", "--experimental-acp"])
 }
 
 /// Builds Claude Code's output that asks the person about a tool call. Other harnesses copy its format.

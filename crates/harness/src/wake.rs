@@ -84,10 +84,7 @@ fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
             conversation.is_some_and(|id| session_file.is_for_conversation(id))
         }) {
             Some(at) => Some(session_files.swap_remove(at)),
-            None if hooks.shares_server => session_files.into_iter().find(|session_file| {
-                event.as_ref().is_some_and(|event| is_unclaimed(session_file, event))
-            }),
-            None if session_files.len() == 1 => session_files.pop(),
+            None if !hooks.shares_server && session_files.len() == 1 => session_files.pop(),
             None => None,
         }
     };
@@ -219,21 +216,14 @@ pub(crate) fn serve(
     wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
 }
 
-/// Wakes an agent inside an application, from its MCP server. A waiting hook would delay its exit.
-///
-/// Only an editor outlives its first turn. An earlier wake could replace a one-shot script's result.
-pub(crate) fn serve_embedded(
-    harness: Harness,
-    place: &Place,
-    session_file: &LoadedSessionFile,
-) -> Option<()> {
-    let has_answered = |shown: HookState| shown.prompt.is_some() && !shown.turn.is_running();
+/// Blocks until an application has outlived a turn for which `is_over` holds. A one-shot script exits instead.
+pub(crate) fn wait_for_editor(session_file: &LoadedSessionFile, is_over: fn(&HookState) -> bool) {
+    let has_answered =
+        |shown: HookState| shown.prompt.is_some() && !shown.turn.is_running() && is_over(&shown);
     while !has_answered(read_unlocked(&session_file.shown)) {
         std::thread::sleep(SCRIPT_EXIT);
     }
     std::thread::sleep(SCRIPT_EXIT);
-
-    serve(harness, place, session_file, None)
 }
 
 /// Starts a turn each time that the agent should wake, until its session file is gone.
@@ -268,15 +258,6 @@ fn throttle_wakes(session_file: &LoadedSessionFile) {
     if read_unlocked(&session_file.shown).wakes % 6 == 5 {
         std::thread::sleep(REST.saturating_sub(idle_time.unwrap_or_default()));
     }
-}
-
-/// Whether a waiter that starts before any conversation belongs to this session file: the folder matches,
-/// and no conversation has claimed it.
-fn is_unclaimed(session_file: &LoadedSessionFile, event: &HookEvent) -> bool {
-    let cwd = event.cwd.as_ref().and_then(|cwd| messaging_runtime::files::real(cwd).ok());
-    matches!(event.kind, HookEventKind::Start { .. })
-        && session_file.record.cwd == cwd
-        && read_unlocked(&session_file.shown).conversation.is_none()
 }
 
 fn has_parent() -> bool {

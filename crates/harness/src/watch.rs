@@ -5,14 +5,15 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
 use messaging_client::Place;
-use messaging_runtime::ancestry::{self, ProcessIdentity};
+use messaging_runtime::ancestry::ProcessIdentity;
 
 use crate::hook::direct;
 use crate::hook_state::{HookState, read_unlocked};
 use crate::session_file::{LoadedSessionFile, SessionFile};
 use crate::table::codex;
-use crate::table::{Harness, WakeMethod};
+use crate::table::{EmbeddedHarnessSupport, Harness, WakeMethod};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::wake::wait_for_editor;
 
 /// The polling interval.
 const TICK: Duration = Duration::from_millis(400);
@@ -55,16 +56,8 @@ pub fn start(
             )
         });
     }
-    if wake
-        && harness
-            .row()
-            .hooks
-            .embedding
-            .is_some_and(|embedding| session_file.host().is_some_and(embedding.has_inbox))
-    {
-        let place = place.clone();
-        let session_file = session_file.clone();
-        std::thread::spawn(move || crate::wake::serve_embedded(harness, &place, &session_file));
+    if let Some(embedding) = harness.row().hooks.embedding {
+        watch_application(harness, embedding, &place, &session_file, wake);
     }
     if let Some(silent_end) = harness.row().hooks.silent_end {
         let place = place.clone();
@@ -77,6 +70,38 @@ pub fn start(
         && session_file.host().is_some_and(|host| host.has_argument(&["app-server"]))
     {
         std::thread::spawn(move || watch_windows(harness, &place, &session_file, wake, is_open));
+    }
+}
+
+/// Treats an application that drives the harness as a window, once it has turned out to be an editor.
+fn watch_application(
+    harness: Harness,
+    embedding: EmbeddedHarnessSupport,
+    place: &Place,
+    session_file: &LoadedSessionFile,
+    wake: bool,
+) {
+    let Some(host) = session_file.host().filter(|host| (embedding.is_embedded)(*host)) else {
+        return;
+    };
+    if session_file.record.is_script {
+        let place = place.clone();
+        let session_file = session_file.clone();
+        std::thread::spawn(move || {
+            // A one-shot script stays for as long as its background commands run.
+            wait_for_editor(&session_file, |shown| shown.background.is_empty());
+            direct::report_editor(&place, &session_file)
+        });
+    }
+    // The server wakes it, because a waiting hook would delay a script's exit.
+    if wake && (embedding.has_inbox)(host) {
+        let place = place.clone();
+        let session_file = session_file.clone();
+        std::thread::spawn(move || {
+            // An earlier wake could replace a one-shot script's result.
+            wait_for_editor(&session_file, |_| true);
+            crate::wake::serve(harness, &place, &session_file, None)
+        });
     }
 }
 
@@ -135,7 +160,7 @@ fn watch_windows(
     for tick in 0.. {
         let is_due = has_window.is_some() || tick < EAGER_TICKS || tick % EAGER_TICKS == 0;
         if is_due && !windows.iter().any(ProcessIdentity::is_running) {
-            windows = ancestry::window_processes(harness.row().command, cwd);
+            windows = harness.window_processes(cwd);
         }
         if !windows.is_empty() && has_window.replace(true) == Some(false) {
             is_open(true);

@@ -92,6 +92,12 @@ impl ProcessIdentity {
     pub fn reads_terminal(&self) -> bool {
         SystemProcessTable.reads_terminal(self.pid)
     }
+
+    /// Whether its standard input and its standard output are terminals.
+    #[must_use]
+    pub fn has_terminal(&self) -> bool {
+        self.reads_terminal() && SystemProcessTable.is_terminal(self.pid, 1)
+    }
 }
 
 /// A process and its ancestors.
@@ -224,14 +230,8 @@ impl ProcessAncestry {
     }
 }
 
-/// Counts the processes of the program `name` that read a terminal and have `folder` as their
+/// Lists the processes of the program `name` that read a terminal and have `folder` as their
 /// working folder.
-#[must_use]
-pub fn windows(name: &str, folder: &Path) -> usize {
-    window_processes(name, folder).len()
-}
-
-/// Lists the processes that [`windows`] counts.
 #[must_use]
 pub fn window_processes(name: &str, folder: &Path) -> Vec<ProcessIdentity> {
     windows_in(&SystemProcessTable, name, folder)

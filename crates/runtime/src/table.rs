@@ -56,14 +56,17 @@ pub(crate) trait ProcessTable {
     /// The environment that the process was started with, as `NAME=value`.
     fn environment(&self, pid: u32) -> Vec<OsString>;
 
-    /// The file that is open as standard input.
-    fn input(&self, pid: u32) -> Option<PathBuf>;
+    /// The file that is open under a descriptor.
+    fn open_file(&self, pid: u32, descriptor: i32) -> Option<PathBuf>;
+    /// Whether that file is a terminal.
+    fn is_terminal(&self, pid: u32, descriptor: i32) -> bool {
+        let file = self.open_file(pid, descriptor).unwrap_or_default();
+        file.to_str()
+            .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
+    }
     /// Whether standard input is a terminal.
     fn reads_terminal(&self, pid: u32) -> bool {
-        let input = self.input(pid).unwrap_or_default();
-        input
-            .to_str()
-            .is_some_and(|path| path.starts_with("/dev/pts/") || path.starts_with("/dev/tty"))
+        self.is_terminal(pid, 0)
     }
     /// Whether the process belongs to its terminal's foreground job. True where the system has no
     /// job control.

@@ -229,6 +229,7 @@ pub(crate) fn create_session_file(broker: &ScpBroker, row: &ScpParticipant) {
         channels: Vec::new(),
         beside: None,
         is_worker: false,
+        is_script: false,
         has_scp_rules: broker.with_live_state(&row.id, |live| live.has_server_rules),
     };
     let session_file = WorkerSessionFile::take_for(&broker.options.place, host, &record);

@@ -215,6 +215,7 @@ fn create_session_file(
         beside: None,
         is_worker: true,
         has_scp_rules: false,
+        is_script: false,
     };
     WorkerSessionFile::create(&daemon.place(), &record)
 }

@@ -50,6 +50,8 @@ struct SessionWakeQueue {
     rest_until: Mono,
     /// The pause after each call for this session, in ms.
     rest_ms: u64,
+    /// Whether the last call was a command that may have started an agent.
+    may_have_started_agent: bool,
 }
 
 #[derive(Debug)]
@@ -76,6 +78,14 @@ impl WakeScheduler {
             return None;
         }
         self.lines.values().filter_map(SessionWakeQueue::due_at).min()
+    }
+
+    /// Lists the sessions whose wake command is running, or whose agent may still be starting.
+    pub(crate) fn starting_sessions(&self, now: Mono) -> impl Iterator<Item = SessionId> {
+        let is_starting = move |line: &SessionWakeQueue| {
+            line.may_have_started_agent && (line.call.is_some() || now < line.rest_until)
+        };
+        self.lines.iter().filter(move |(_, line)| is_starting(line)).map(|(session, _)| *session)
     }
 
     fn calls_in_progress(&self) -> usize {
@@ -174,6 +184,8 @@ pub(crate) fn on_attempt_ended(
     let Some(mut made) = line.call.take() else { return };
     cx.log(LogEvent::WakeCall { outcome: end.as_str(), ids: made.ids.len() as u64 });
     line.rest_until = now.plus(line.rest_ms);
+    line.may_have_started_agent &=
+        matches!(end, WakeAttemptOutcome::Done | WakeAttemptOutcome::Killed);
     if end.is_transient()
         && let Some(wait) = RETRIES_MS.get(made.tries.saturating_sub(1))
     {
@@ -225,8 +237,9 @@ pub(crate) fn dispatch_due_wakes(
         if let Some((ids, tries)) = next_call {
             engine.wakes.last_call += 1;
             let id = WakeId(engine.wakes.last_call);
-            line.rest_ms =
-                if matches!(host, WakeHost::Command { .. }) { COMMAND_REST_MS } else { 0 };
+            let is_command = matches!(host, WakeHost::Command { .. });
+            line.may_have_started_agent = is_command;
+            line.rest_ms = if is_command { COMMAND_REST_MS } else { 0 };
             line.call = Some(WakeAttempt { id, ids: ids.clone(), tries, again: None });
             out.push(DaemonEffect::Wake { call: id, host, ids });
         }

@@ -5,6 +5,7 @@
 //! A session's row stores the hash of its key, never the key. [`ipc`](crate::clients::ipc) tracks
 //! which connection holds the session.
 
+pub(crate) mod headless;
 pub(crate) mod kept;
 pub(crate) mod mailbox;
 mod names;
@@ -34,7 +35,7 @@ use crate::store::inbox::InboxEvent;
 use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self, SessionId, SessionLease, SessionRow, WorkerTreePosition};
-use crate::store::{groups, inbox, news, notes};
+use crate::store::{groups, inbox, news, notes, reminders};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::ProcessId;
 use names::{choose_name, evict_if_at_limit, first_available_name};
@@ -64,6 +65,8 @@ pub(crate) struct NewSessionOptions {
     /// A new session's position in the worker tree, if its client runs under a worker.
     pub(crate) tree: WorkerTreePosition,
     pub(crate) origin: SessionOrigin,
+    /// `None` for a window.
+    pub(crate) headless: Option<headless::HeadlessRun>,
     pub(crate) is_running: fn(ProcessId) -> bool,
 }
 
@@ -87,6 +90,7 @@ impl NewSessionOptions {
             hooks: None,
             tree: WorkerTreePosition::default(),
             origin: SessionOrigin::default(),
+            headless: None,
             is_running: |_| false,
         }
     }
@@ -428,9 +432,12 @@ pub(crate) fn mark_kept(
 }
 
 /// Puts entries back into the session's news if the agent's conversation may have missed them, or
-/// was only told that they exist.
+/// was only told that they exist. A turn that was still running has ended without its answers.
 fn forget_conversation(cx: &mut TurnContext<'_, '_>, row: &SessionRow) -> Result<(), StoreError> {
     pending_delivery::retract(cx, row.id, PendingDeliveryFilter::default())?;
+    if row.hooks {
+        reminders::record_interruption(cx.tx, row.id, cx.now.wall)?;
+    }
     inbox::apply_to_many(cx.tx, InboxEvent::ConversationEnded(row.id))
 }
 

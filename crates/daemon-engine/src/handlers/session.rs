@@ -21,6 +21,7 @@ use super::{
 };
 use crate::agents::withholding;
 use crate::clients::causal_budget;
+use crate::clients::sessions::headless::{self, HeadlessRun};
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
 use crate::store::conversation_purposes::{self, PurposeEvent};
@@ -70,7 +71,11 @@ pub(super) fn register(
     let opened = params.opens.clone().or_else(|| conversation.clone());
     let state = if hooks == Some(true) { params.state } else { None };
 
-    let mut options = session_options(params)?;
+    let woken = engine.wakes.starting_sessions(cx.mono());
+    let headless =
+        params.headless.then(|| HeadlessRun::new(cx.tx, woken, params.named_after_folder));
+    let mut options =
+        NewSessionOptions { headless: headless.transpose()?, ..session_options(params)? };
     options.tree =
         worker_tree_position(cx.tx, &engine.ipc.process_ancestry(call.conn()).ancestors)?;
     // Under a host, a ticket gives the name.
@@ -124,20 +129,19 @@ pub(super) fn register(
     {
         options.origin.start_folder.clone_from(&known.folder);
     }
-    let origin = options.origin.clone();
+
     let registered = sessions::register(cx, options.clone())?;
 
     let mut row = registered.row;
     let mut before = known.as_ref();
-    if let Some(id) = opened
-        && row.kind() == SessionKind::Agent
-        && !engine.ipc.is_agents_command(call.conn())
-        && sessions::resume::restore_address(cx, before, &row, &options, id.as_str())?
-    {
+    let is_agents_command = engine.ipc.is_agents_command(call.conn());
+    let opened = if is_agents_command { None } else { opened.as_ref().map(|id| id.as_str()) };
+    if settle_address(cx, before, &row, &mut options, opened)? {
         row = rows::get(cx.tx, row.id)?.ok_or(StoreError::Corrupt)?;
         before = None;
         engine.presence.mark_changed();
     }
+    let origin = options.origin;
 
     for (session, scope) in sessions::origin::sessions_to_narrow(cx.tx, &row, &origin)? {
         super::scope::change(cx.tx, session, scope)?;
@@ -196,6 +200,28 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peek_enabled(cx.tx, row.id)?,
     }))
+}
+
+/// Gives a session the address of the conversation that it has `opened`, and records in `options` what holds the
+/// address. Returns whether the session has a new name.
+fn settle_address(
+    cx: &mut TurnContext<'_, '_>,
+    before: Option<&SessionRow>,
+    session: &SessionRow,
+    options: &mut NewSessionOptions,
+    opened: Option<&str>,
+) -> CallResult<bool> {
+    if before.is_none_or(|before| before.closed_at.is_some()) {
+        options.origin.holder = headless::holder_of(options.headless.as_ref(), &session.name);
+    }
+    let (Some(id), SessionKind::Agent) = (opened, session.kind()) else { return Ok(false) };
+
+    let is_renamed = sessions::resume::restore_address(cx, before, session, options, id)?;
+    if is_renamed || options.headless.is_none() {
+        let name = rows::get(cx.tx, session.id)?.ok_or(StoreError::Corrupt)?.name;
+        options.origin.holder = headless::holder_of(options.headless.as_ref(), &name);
+    }
+    Ok(is_renamed)
 }
 
 /// Records which conversation has a session, because an approval is for only one.
@@ -477,6 +503,7 @@ fn session_options(params: Register) -> CallResult<NewSessionOptions> {
         hooks: params.hooks,
         tree: WorkerTreePosition::default(),
         origin: SessionOrigin::default(),
+        headless: None,
         is_running: |_| false,
     })
 }

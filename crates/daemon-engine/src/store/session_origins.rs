@@ -50,6 +50,19 @@ pub(crate) struct SessionOrigin {
     /// How its model runs, if a client has ever said that it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) model: Option<ModelRun>,
+    pub(crate) holder: AddressHolder,
+}
+
+/// What has a session's address, or had it last.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum AddressHolder {
+    /// A window, or a client that does not say.
+    #[default]
+    Window,
+    HeadlessRun,
+    /// A headless run that a wake command has started. The address still counts as a window's.
+    WokenRun,
 }
 
 pub(crate) fn get(view: &StoreReader<'_>, session: SessionId) -> Result<SessionOrigin, StoreError> {

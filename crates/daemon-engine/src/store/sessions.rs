@@ -416,15 +416,22 @@ pub(crate) fn transfer_work(
 /// registering repeatedly.
 pub(crate) fn delete_if_unused(tx: &mut StoreTx<'_>, id: SessionId) -> Result<(), StoreError> {
     tx.execute(
-        "DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL
-           AND NOT EXISTS (SELECT 1 FROM inbox WHERE session_id = ?1)
-           AND NOT EXISTS (SELECT 1 FROM sent WHERE session_id = ?1)
-           AND NOT EXISTS (SELECT 1 FROM held_sends WHERE session_id = ?1)
-           AND NOT EXISTS (SELECT 1 FROM tasks WHERE session_id = ?1)",
+        &format!("DELETE FROM sessions WHERE id = ?1 AND closed_at IS NOT NULL AND NOT {HAS_MAIL}"),
         params![id.0],
     )?;
     Ok(())
 }
+
+/// Whether a session has received or sent anything.
+pub(crate) fn has_mail(view: &StoreReader<'_>, id: SessionId) -> Result<bool, StoreError> {
+    Ok(view.row(&format!("SELECT 1 WHERE {HAS_MAIL}"), params![id.0], |_| Ok(()))?.is_some())
+}
+
+/// Whether the session `?1` owns a message or a task.
+const HAS_MAIL: &str = "(EXISTS (SELECT 1 FROM inbox WHERE session_id = ?1)
+  OR EXISTS (SELECT 1 FROM sent WHERE session_id = ?1)
+  OR EXISTS (SELECT 1 FROM held_sends WHERE session_id = ?1)
+  OR EXISTS (SELECT 1 FROM tasks WHERE session_id = ?1))";
 
 /// Returns a session's parent.
 pub(crate) fn parent(

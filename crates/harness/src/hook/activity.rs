@@ -18,7 +18,7 @@ use messaging_ipc::methods::activity::{
 use messaging_ipc::methods::held::CONFIRM_TOOL;
 use messaging_ipc::scalars::{Printable, Str};
 use messaging_ipc::shapes::TmuxPane;
-use messaging_runtime::{ancestry, clock, files};
+use messaging_runtime::{clock, files};
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -211,8 +211,7 @@ impl HookHandler<'_> {
         // A shared server inherits the environment of whichever window started it, so read the
         // environment of this agent's window instead.
         let variables = if self.harness.row().hooks.shares_server && !host.reads_terminal() {
-            match ancestry::window_processes(self.harness.row().command, self.event.cwd.as_ref()?)[..]
-            {
+            match self.harness.window_processes(self.event.cwd.as_ref()?)[..] {
                 [window] => window.variables(),
                 _ => return None,
             }

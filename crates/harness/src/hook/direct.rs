@@ -13,6 +13,7 @@ use messaging_ipc::params::KeyOnly;
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::SessionState;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::Value;
 
 use super::stop::StopHookWait;
@@ -152,6 +153,18 @@ pub(crate) fn claim_address(
     let name = daemon.call::<SessionRegister>(&registration).ok()?.name;
     SessionFacts::of(place, &session_file.record).set_name(&name);
     Some(())
+}
+
+/// Tells the daemon that what looked like a script is an editor, which may then get its folder's address.
+pub(crate) fn report_editor(place: &Place, session_file: &LoadedSessionFile) -> Option<()> {
+    let mut session_file = LoadedSessionFile::read_at(&session_file.shown)?;
+    session_file.set_script(false);
+    claim_address(place, &read_unlocked(&session_file.shown).conversation?, &session_file)?;
+
+    // The introduction names the address.
+    let mut locked_state = LockedHookState::open_by(&session_file.shown, Instant::now() + CALLS)?;
+    locked_state.shown.introduced = false;
+    locked_state.save().ok_or_log("save the hook's state")
 }
 
 fn unregister(mut daemon: Blocking, session_file: &LoadedSessionFile) -> Option<()> {

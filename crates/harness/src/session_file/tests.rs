@@ -36,6 +36,7 @@ fn key(n: u8) -> SessionKey {
 
 fn options(n: u8, name: &str) -> SessionFileOptions {
     SessionFileOptions {
+        is_script: false,
         key: key(n),
         agent: ClientKind::parse("mcp").unwrap(),
         name: SessionName::parse(name).unwrap(),

@@ -120,7 +120,9 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         }),
         keeps_interrupted_text: true,
         is_headless,
+        is_script: is_headless,
         embedding: Some(EmbeddedHarnessSupport {
+            is_embedded,
             asks: |host| is_embedded(host) && host.has_argument(&["--permission-prompt-tool"]),
             has_inbox,
         }),

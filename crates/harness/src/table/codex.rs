@@ -80,6 +80,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         shares_server: true,
         keeps_interrupted_text: true,
         runs_scripts: true,
+        is_script: |host| host.has_argument(&["exec", "e", "review"]),
         silent_end: Some(|_, turn| inspect::turn_failure(turn)),
         ..HarnessHookSpec::NONE
     },

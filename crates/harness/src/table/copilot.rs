@@ -90,7 +90,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         empty_hook: |variables| {
             variables.get("BASH_ENV").map(|_| ["/bin/bash", "-c", "true"].map(str::to_owned))
         },
-        is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        is_headless: super::lacks_input_or_has_prompt,
+        is_script: |host| super::lacks_input_or_has_prompt(host) && !super::serves_editor(host),
         silent_end: Some(events::detect_turn_end),
         ..HarnessHookSpec::NONE
     },

@@ -86,7 +86,11 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         edit_tools: &["write_file", "replace"],
         shell_tools: &["run_shell_command"],
         start_joins_prompt: true,
-        is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        is_headless: super::lacks_input_or_has_prompt,
+        is_script: |host| {
+            (super::lacks_input_or_has_prompt(host) || !host.has_terminal())
+                && !super::serves_editor(host)
+        },
         silent_end: Some(detect_interruption),
         ..HarnessHookSpec::NONE
     },

@@ -65,6 +65,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         ],
         refine: refine_hook_event,
         shares_server: true,
+        is_script: |host| host.has_argument(&["run"]),
         edit_tools: &["write", "edit", "apply_patch", "patch"],
         shell_tools: &["bash", "shell"],
         ..HarnessHookSpec::NONE
@@ -131,8 +132,16 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
     struct OpenCodeStopInput {
         stop_hook_active: Option<bool>,
     }
+    /// Version 2's server runs the conversations of both windows and scripts.
+    #[derive(Deserialize)]
+    struct OpenCodePromptInput {
+        headless: Option<bool>,
+    }
     match event.kind {
         HookEventKind::Start { .. } => event.takes_text = false,
+        HookEventKind::Prompt(_) => {
+            event.is_script = serde_json::from_slice::<OpenCodePromptInput>(input).ok()?.headless
+        }
         HookEventKind::Stop { .. } => {
             event.takes_text =
                 serde_json::from_slice::<OpenCodeStopInput>(input).ok()?.stop_hook_active.is_some()

@@ -3,6 +3,7 @@
 
 use std::path::PathBuf;
 
+use messaging_runtime::ancestry::ProcessIdentity;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -54,6 +55,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         edit_tools: &["write", "edit"],
         shell_tools: &["bash", "powershell"],
         is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--print"]),
+        is_script,
         ..HarnessHookSpec::NONE
     },
     wake: Some(WakeMethod::Extension { is_forked: false }),
@@ -98,6 +100,13 @@ fn settings_files(places: &UserSettingsDirs, scope: &SetupScope) -> Vec<HarnessS
     let file_format =
         SettingsFileFormat::Generated(GeneratedSetupFile::Plugin(include_str!("pi/extension.js")));
     vec![scope.settings_file(path, ".pi/extensions/messaging.js", file_format)]
+}
+
+/// Follows pi's own choice of its mode. An editor uses `--mode rpc`.
+fn is_script(host: ProcessIdentity) -> bool {
+    let has_mode = |mode| host.arguments().windows(2).any(|pair| pair == ["--mode", mode]);
+    !has_mode("rpc")
+        && (has_mode("json") || host.has_argument(&["-p", "--print"]) || !host.has_terminal())
 }
 
 /// Marks failed tools, and the start, whose text the extension drops.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use messaging_core::{b64, random};
 use messaging_ipc::methods::activity::Dialog;
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::entropy::SystemRandom;
 use serde::Deserialize;
 use serde_json::json;
@@ -86,7 +87,8 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         shell_tools: &["run_shell_command"],
         // Qwen Code ends a turn that hooks have continued eight times in a row.
         may_ignore_hold: true,
-        is_headless: |host| !host.reads_terminal() || host.has_argument(&["-p", "--prompt"]),
+        is_headless: super::lacks_input_or_has_prompt,
+        is_script,
         mcp_client: Some("qwen-cli-mcp-client"),
         reports_idle: true,
         start_turn,
@@ -179,6 +181,20 @@ fn refine_hook_event(mut event: HookEvent, input: &[u8]) -> Option<HookEvent> {
             .is_ok_and(|notice: QwenNotification| notice.notification_type == IDLE)
     };
     (event.name != "Notification" || is_idle()).then_some(event)
+}
+
+/// Whether the process answers one prompt, which may also be a plain argument. An option's value looks the same, but only a
+/// window has an inbox.
+fn is_script(host: ProcessIdentity) -> bool {
+    let has_plain_prompt = || {
+        let arguments = host.arguments();
+        // Node.js's own options come before the program's file.
+        let words = arguments.iter().filter(|argument| !argument.starts_with('-'));
+        words.count() > 1
+            && !host.has_argument(&["-i", "--prompt-interactive"])
+            && std::env::var_os(INBOX).is_none()
+    };
+    (super::lacks_input_or_has_prompt(host) || has_plain_prompt()) && !super::serves_editor(host)
 }
 
 /// Writes a prompt to the inbox of the window that started this process.

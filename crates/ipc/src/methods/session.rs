@@ -54,7 +54,7 @@ impl ResetSession {
 /// Registers a new session or resumes an existing one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
-#[serde(deny_unknown_fields)]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
 pub struct Register {
     /// The session's key, made by the client.
     pub key: SessionKey,
@@ -128,6 +128,13 @@ pub struct Register {
     /// No later registration undoes that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub model: Option<crate::methods::held::ModelRun>,
+    /// Whether the client is a headless run, such as `claude -p`. It takes over no window's session, unless a wake command
+    /// was just run for that session. For a known key, this counts only together with `conversation` or `opens`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub headless: bool,
+    /// Whether a headless run has its folder's name. It then inherits no mail from an earlier headless run either.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub named_after_folder: bool,
 }
 
 /// A proxy's client, whose process the daemon cannot see.
@@ -176,6 +183,8 @@ impl Register {
             forked: false,
             opens: None,
             model: None,
+            headless: false,
+            named_after_folder: false,
         }
     }
 }

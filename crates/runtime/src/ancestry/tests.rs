@@ -62,7 +62,7 @@ impl ProcessTable for MockProcessChain {
         Vec::new()
     }
 
-    fn input(&self, pid: u32) -> Option<PathBuf> {
+    fn open_file(&self, pid: u32, _: i32) -> Option<PathBuf> {
         Some(self.files.get(pid as usize - 1)?.0.into())
     }
 
@@ -239,7 +239,7 @@ fn the_real_table_describes_a_child() {
     assert!(SystemProcessTable.pids().contains(&child.id()));
     assert!(family.me.program().unwrap().ends_with("bash"));
     assert!(family.me.has_argument(&["--print"]) && !family.me.has_argument(&["-p", "bash"]));
-    assert_eq!(SystemProcessTable.input(child.id()), Some("/dev/null".into()));
+    assert_eq!(SystemProcessTable.open_file(child.id(), 0), Some("/dev/null".into()));
     assert_eq!(SystemProcessTable.folder(child.id()), Some(folder));
     child.wait().unwrap();
 }

@@ -60,8 +60,8 @@ impl ProcessTable for SystemProcessTable {
         details::environment(pid)
     }
 
-    fn input(&self, pid: u32) -> Option<PathBuf> {
-        let file: OpenFile = pidfdinfo(i32::try_from(pid).ok()?, 0).ok()?;
+    fn open_file(&self, pid: u32, descriptor: i32) -> Option<PathBuf> {
+        let file: OpenFile = pidfdinfo(i32::try_from(pid).ok()?, descriptor).ok()?;
         Some(CStr::from_bytes_until_nul(&file.path).ok()?.to_str().ok()?.into())
     }
 

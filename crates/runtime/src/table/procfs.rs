@@ -46,8 +46,8 @@ impl ProcessTable for SystemProcessTable {
         read_nul_separated(pid, "environ")
     }
 
-    fn input(&self, pid: u32) -> Option<PathBuf> {
-        fs::read_link(format!("/proc/{pid}/fd/0")).ok()
+    fn open_file(&self, pid: u32, descriptor: i32) -> Option<PathBuf> {
+        fs::read_link(format!("/proc/{pid}/fd/{descriptor}")).ok()
     }
 
     fn is_foreground(&self, pid: u32) -> bool {

@@ -64,13 +64,13 @@ impl ProcessTable for SystemProcessTable {
         details::environment(pid)
     }
 
-    fn input(&self, _: u32) -> Option<PathBuf> {
+    fn open_file(&self, _: u32, _: i32) -> Option<PathBuf> {
         None
     }
 
     /// Always true, because Windows does not report this. There, only the arguments of a harness
     /// (the program that runs an agent) show that it runs without a terminal.
-    fn reads_terminal(&self, _: u32) -> bool {
+    fn is_terminal(&self, _: u32, _: i32) -> bool {
         true
     }
 

@@ -31,9 +31,14 @@ pub(super) fn choose_name(
         })
     };
 
+    let may_inherit = |view: &StoreReader<'_>, holder: &SessionRow| match &options.headless {
+        _ if is_protected(holder) => Ok(false),
+        Some(run) => run.may_take_over(view, holder, false),
+        None => Ok(true),
+    };
     if may_take_over && let Some(folder) = folder.as_ref() {
         for kept in sessions::kept_in_folder(cx.tx, folder, wished)? {
-            if !is_protected(&kept) && !is_reconnecting(cx.tx, &kept, options)? {
+            if may_inherit(cx.tx, &kept)? && !is_reconnecting(cx.tx, &kept, options)? {
                 return Ok((kept.name.clone(), Some(kept)));
             }
         }
@@ -44,7 +49,7 @@ pub(super) fn choose_name(
         && holder.agent == *agent
         && holder.folder.is_none()
         && !is_reconnecting(cx.tx, &holder, options)?
-        && !is_protected(&holder)
+        && may_inherit(cx.tx, &holder)?
     {
         return Ok((wished.clone(), Some(holder)));
     }
@@ -52,7 +57,7 @@ pub(super) fn choose_name(
     if may_take_over
         && let Some(holder) = sessions::by_name(cx.tx, wished)?.filter(|holder| holder.is_dormant)
         && sessions::finished(cx.tx)?.contains(&holder)
-        && !is_protected(&holder)
+        && may_inherit(cx.tx, &holder)?
     {
         expire(cx, &holder)?;
     }

@@ -10,11 +10,12 @@ use super::{
     NewSessionOptions, close, delete_session_data, forget_conversation, keep_addressable, names,
     transfer_to_successor,
 };
+use crate::store::session_origins::{self, AddressHolder, SessionOrigin};
 use crate::store::sessions::{self, SessionRow, WorkerTreePosition};
 use crate::store::{agent_lists, conversations, groups, inbox};
-use crate::turn::ctx::TurnContext;
+use crate::turn::ctx::{CallResult, TurnContext};
 
-/// Renames a window that has just opened a conversation, if the right name is free. Returns whether it did.
+/// Renames a session that has just opened a conversation, if the right name is free. Returns whether it did.
 ///
 /// `before` is the session before this registration.
 pub(crate) fn restore_address(
@@ -23,22 +24,38 @@ pub(crate) fn restore_address(
     row: &SessionRow,
     options: &NewSessionOptions,
     conversation: &str,
-) -> Result<bool, StoreError> {
+) -> CallResult<bool> {
     let (Some(folder), Some(plain)) = (&row.folder, &row.wished) else { return Ok(false) };
     let is_window = row.tree == WorkerTreePosition::default()
         && row.lease.is_none()
         && options.origin.choosers.is_empty()
         && !options.origin.is_proxied;
-    let current = conversations::current(cx.tx, row.id)?;
-    if !is_window || current.as_reported() == Some(conversation) {
+    if !is_window {
         return Ok(false);
     }
 
-    let wanted = match conversations::last_address(cx.tx, conversation, folder, plain)? {
-        Some(name) => name,
+    let earlier_holder = options.origin.holder;
+    // A server that windows share with scripts can give a window's session to a script.
+    if earlier_holder == AddressHolder::Window && options.headless.is_some() {
+        let name = names::first_available_name(cx, plain)?;
+        names::evict_if_at_limit(cx)?;
+        rename(cx, row, earlier_holder, &name, None)?;
+        return Ok(true);
+    }
+
+    // An editor looks like a script at first. A new name would cut it off from the answers to what it has sent.
+    let has_become_window = earlier_holder != AddressHolder::Window && options.headless.is_none();
+    let is_same = conversations::current(cx.tx, row.id)?.as_reported() == Some(conversation);
+    if is_same && (!has_become_window || sessions::has_mail(cx.tx, row.id)?) {
+        return Ok(false);
+    }
+
+    let last_address = conversations::last_address(cx.tx, conversation, folder, plain)?;
+    let wanted = match last_address.clone() {
+        Some(name) if !has_become_window || name != row.name => name,
         // `/clear` keeps the address, because people are writing to it.
-        None if before.is_some_and(|before| before.hooks) => row.name.clone(),
-        None => plain.clone(),
+        _ if !has_become_window && before.is_some_and(|before| before.hooks) => row.name.clone(),
+        _ => plain.clone(),
     };
     let holder = sessions::by_name(cx.tx, &wanted)?;
     let is_free = match &holder {
@@ -46,6 +63,9 @@ pub(crate) fn restore_address(
             holder.kept_at.is_some()
                 && holder.folder == row.folder
                 && !names::is_reconnecting(cx.tx, holder, options)?
+                && options.headless.as_ref().map_or(Ok(true), |run| {
+                    run.may_take_over(cx.tx, holder, last_address.is_some())
+                })?
         }
         None => sessions::count_open(cx.tx, false)? < names::MAX_SESSIONS,
     };
@@ -59,15 +79,13 @@ pub(crate) fn restore_address(
 
     let is_renamed = is_free && !has_new_mail && !gains_access(cx.tx, &row.name, &wanted)?;
     if is_renamed {
-        rename(cx, row, &wanted, holder)?;
+        rename(cx, row, earlier_holder, &wanted, holder)?;
     }
-    conversations::record_address(
-        cx.tx,
-        conversation,
-        folder,
-        plain,
-        if is_renamed { &wanted } else { &row.name },
-    )?;
+    // A script that continues a window's conversation must not change the address to which that window returns.
+    if options.headless.is_none() || last_address.is_none() {
+        let name = if is_renamed { &wanted } else { &row.name };
+        conversations::record_address(cx.tx, conversation, folder, plain, name)?;
+    }
     Ok(is_renamed)
 }
 
@@ -88,6 +106,7 @@ fn gains_access(
 fn rename(
     cx: &mut TurnContext<'_, '_>,
     row: &SessionRow,
+    earlier_holder: AddressHolder,
     name: &SessionName,
     holder: Option<SessionRow>,
 ) -> Result<(), StoreError> {
@@ -100,6 +119,8 @@ fn rename(
 
     let mut left = SessionRow { key_hash: format!("renamed {}", cx.ulid()), ..row.clone() };
     left.id = sessions::insert(cx.tx, &left)?;
+    let origin = SessionOrigin { holder: earlier_holder, ..SessionOrigin::default() };
+    session_origins::set(cx.tx, left.id, &origin)?;
     transfer_to_successor(cx, row, left.id)?;
     keep_addressable(cx, &left)?;
     groups::remove(cx.tx, None, row.id)?;

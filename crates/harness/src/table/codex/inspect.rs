@@ -8,10 +8,11 @@ use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-use messaging_runtime::ancestry::{self, ProcessIdentity};
+use messaging_runtime::ancestry::ProcessIdentity;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 
+use crate::table::Harness;
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 
 /// The most bytes of a transcript that one hook reads.
@@ -77,7 +78,7 @@ pub(crate) fn is_headless(transcript: &Path) -> bool {
 /// a conversation until a minute after its window has left it.
 pub(crate) fn count_windows(host: ProcessIdentity, cwd: &Path) -> usize {
     // Without the shared background server, the `host` process is itself the only window.
-    if host.reads_terminal() { 1 } else { ancestry::windows("codex", cwd) }
+    if host.reads_terminal() { 1 } else { Harness::Codex.window_processes(cwd).len() }
 }
 
 pub(super) fn home() -> Option<PathBuf> {

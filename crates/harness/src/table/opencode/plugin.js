@@ -26,19 +26,11 @@ const OPTIONS = {"allow":false,"hook":["messaging","hook","opencode","--pointers
 const HOOK_TIMEOUT_MS = 5_000
 const START_TIMEOUT_MS = 10_000
 const RESTART_DELAY_MS = 1_000
-/** The first and the longest pause before a new window's waiter is started again. */
-const FIRST_RETRY_MS = 250
-const LAST_RETRY_MS = 8_000
 const WIND_DOWN_MS = 1_000
 const WAIT_WORKERS_S = 600
 const REMEMBERED_CALLS = 256
 /** After this time a stop hook that still runs is waiting for workers, and later events need not wait for it. */
 const STOP_HEAD_START_MS = 2_000
-
-/** A window that is still starting loses a selection, so one is repeated until the plugin has run this long. */
-const WINDOW_START_MS = 8_000
-/** Stands for the conversation of a window that has none yet. */
-const FIRST = "first"
 
 /** Matches a tool call in the response of any model provider. */
 const TOOL_CALL = /"tool_calls":\s*\[\s*\{|"type":\s*"(tool_use|function_call)"|"functionCall"/
@@ -67,10 +59,11 @@ export default { id: import.meta.url.includes("/.opencode/") ? "messaging.projec
  * Starts `messaging-mcp`, and returns it with its tools.
  * @param {Host} host
  * @param {string} directory
+ * @param {string[]} flags More options for the server.
  */
-async function connect(host, directory) {
+async function connect(host, directory, flags = []) {
   const conversations = new Conversations(host, directory)
-  const server = new Server(directory, () => conversations.watchAll())
+  const server = new Server([...OPTIONS.server, ...flags], directory, () => conversations.watchAll())
   const { tools, instructions } = await server.describe().catch((error) => {
     host.logError(String(error))
     return { tools: [], instructions: "" }
@@ -137,7 +130,10 @@ async function startVersion1({ client, directory, worktree }) {
       const prompt = parts.flatMap((part) => (part.type === "text" && !part.synthetic && !part.ignored ? [part.text] : [])).join("\n")
       // `opencode run` puts a prompt that is its argument in quotes.
       const typed = HEADLESS ? unquote(prompt) : prompt
-      const note = await conversations.own(sessionID)?.prompted(typed, message)
+      const conversation = conversations.own(sessionID)
+      if (conversation) await conversations.endStopped(conversation)
+      if (conversation) conversation.lastPrompt = { agent: message.agent, model: message.model }
+      const note = await conversation?.prompted(typed)
       // After `/new`, the window shows another conversation than the one that was woken.
       if (note?.lines && !typed && !HEADLESS) void client.tui.showToast({ body: { message: note.lines, variant: "info" } })
       for (const part of note ? partsOf(note) : []) {
@@ -223,7 +219,6 @@ async function handleVersion1Event(conversations, event) {
 class Version1Host {
   /** @type {PermissionRuleset} */
   guardRules = guardRules([], {})
-  #startedAt = Date.now()
   #client
 
   /** @param {PluginInput["client"]} client */
@@ -258,17 +253,6 @@ class Version1Host {
   async replyToPermission({ id }, reply, message) {
     // The plugin's client has no method for this route, which alone takes a reason.
     await /** @type {any} */ (this.#client)._client.post({ url: `/permission/${id}/reply`, body: { reply, message } })
-  }
-
-  async openSession() {
-    const { data } = await this.#client.session.create({ body: {}, throwOnError: true })
-    const event = /** @type {any} */ ({ type: "tui.session.select", properties: { sessionID: data.id } })
-    const select = () => {
-      void this.#client.tui.publish({ body: event })
-      if (Date.now() - this.#startedAt < WINDOW_START_MS) setTimeout(select, 1_000).unref()
-    }
-    select()
-    return data.id
   }
 
   /** @type {Host["guardedSession"]} */
@@ -327,7 +311,8 @@ async function startVersion2(context) {
   if (isOverridden([directory, project.directory])) return
 
   const host = new Version2Host(context)
-  const { conversations, server, tools, instructions } = await connect(host, directory)
+  // Only a prompt shows whether a window or `opencode run` has loaded the folder.
+  const { conversations, server, tools, instructions } = await connect(host, directory, ["--headless"])
   host.guardedTools = conversations.guardedTools
 
   await context.tool.transform((editor) => {
@@ -391,7 +376,8 @@ async function addVersion2TurnHooks(context, host, conversations, instructions) 
     if (!conversation) return
     // Only a window lists the agents that a prompt mentions. `opencode run` puts its argument in quotes.
     conversation.isHeadless = !prompt.agents
-    const note = await conversation.prompted(conversation.isHeadless ? unquote(prompt.text) : prompt.text)
+    await conversations.endStopped(conversation)
+    const note = await conversation.prompted(conversation.isHeadless ? unquote(prompt.text) : prompt.text, { headless: conversation.isHeadless })
     if (note) await host.addNote(sessionID, note, { resume: false })
   })
 
@@ -613,14 +599,17 @@ class Server {
   /** @type {ChildProcess | undefined} */
   #child
   #closed = false
+  #command
   #directory
   #onStart
 
   /**
+   * @param {string[]} command
    * @param {string} directory
    * @param {() => void} onStart
    */
-  constructor(directory, onStart) {
+  constructor(command, directory, onStart) {
+    this.#command = command
     this.#directory = directory
     this.#onStart = onStart
   }
@@ -658,7 +647,7 @@ class Server {
   }
 
   async #spawn() {
-    const child = (this.#child = start(OPTIONS.server, this.#directory))
+    const child = (this.#child = start(this.#command, this.#directory))
     let started = false
     createInterface({ input: child.stdout }).on("line", (line) => {
       const { id, result, error } = parse(line) ?? {}
@@ -772,7 +761,16 @@ class Conversations {
     this.#waiters.get(id)?.kill()
     conversation?.close()
     if (conversation?.id === id) await conversation.report("SessionEnd")
-    this.#watch(FIRST)
+  }
+
+  /**
+   * Before a window's first prompt in a conversation, ends those that the person has stopped over their mail and left.
+   * The new one then gets the address, and is shown its open requests.
+   * @param {Conversation} next
+   */
+  async endStopped(next) {
+    if (next.hasPrompt || next.isHeadless || next.guardedPeer) return
+    for (const [id, conversation] of [...this.#known]) if (conversation.id === id && conversation.wasStoppedOverMail) await this.end(id)
   }
 
   /**
@@ -830,7 +828,6 @@ class Conversations {
 
   /** Replaces the waiters that ended with the server. */
   watchAll() {
-    this.#watch(FIRST)
     for (const { id } of this.#known.values()) this.#watch(id)
   }
 
@@ -843,22 +840,21 @@ class Conversations {
   }
 
   /**
-   * Starts a working conversation's waiter, unless it has one.
+   * Starts a working conversation's waiter, unless it has one. A window without a prompt gets none, because only a prompt
+   * tells a plugin which agent and model the window shows.
    * @param {string} id
-   * @param {number} retryMs
    */
-  #watch(id, retryMs = FIRST_RETRY_MS) {
-    const canWake = id === FIRST ? Boolean(this.#host.openSession) : this.#known.get(id)?.isHeadless === false
+  #watch(id) {
+    const canWake = this.#known.get(id)?.isHeadless === false
     if (!this.#wakes || this.#waiters.has(id) || !canWake) return
     const waiter = start([...OPTIONS.hook, "--wait"], this.#directory)
     this.#waiters.set(id, waiter)
     createInterface({ input: waiter.stderr }).on("line", (message) => {
       if (message.startsWith("Messaging: ")) this.#host.toast(id, message, 60_000)
     })
-    const event = id === FIRST ? "SessionStart" : "Stop"
-    void answer(waiter, { session_id: id, cwd: this.#directory, hook_event_name: event }).then(async (output) => {
+    void answer(waiter, { session_id: id, cwd: this.#directory, hook_event_name: "Stop" }).then(async (output) => {
       try {
-        if (output?.nudge) await this.#wake((id === FIRST && (await this.#host.openSession?.())) || id, output.nudge, output.guardedPeer)
+        if (output?.nudge) await this.#wake(id, output.nudge, output.guardedPeer)
       } catch (error) {
         this.#host.logError(`Cannot wake ${id}: ${error}`)
         return
@@ -867,10 +863,6 @@ class Conversations {
       }
       // After a silent exit or a failure, the conversation's next event starts the next waiter.
       if (output?.nudge) this.#watch(id)
-      // A new window has no events, and its waiter exits silently until the server has reached the daemon.
-      else if (id === FIRST && this.#known.size === 0) {
-        setTimeout(() => this.#watch(FIRST, Math.min(2 * retryMs, LAST_RETRY_MS)), retryMs).unref()
-      }
     })
   }
 
@@ -908,6 +900,11 @@ class Conversation {
   lastPrompt
   /** Whether it has no window, and its run exits as soon as it is idle. */
   isHeadless = HEADLESS
+  hasPrompt = false
+  /** Whether the person has stopped its last turn, which may have left mail unanswered. */
+  wasStoppedOverMail = false
+  /** Whether it was shown mail since its last turn that ended by itself. */
+  #hasMail = false
   /** @type {"idle" | "busy" | "retry"} */
   #status = "idle"
   /** Hook text that no model request has carried yet. @type {string[]} */
@@ -1026,6 +1023,7 @@ class Conversation {
   /** Reports the stop of an idle conversation, and starts another turn if the hook holds it. */
   async #stopOrContinue() {
     const note = await this.#stop("Stop")
+    if (!note && this.#status === "idle") this.#hasMail = false
     if (!note || this.#closed) return
     try {
       await this.#host.startTurn(this, this, note)
@@ -1055,20 +1053,24 @@ class Conversation {
    * @param {object} fields
    */
   async show(event, fields) {
+    // A command that Esc has stopped ends after its turn. The mark of a subagent keeps that from beginning another.
+    if (event === "PostToolUse" && this.#status === "idle") return void (await this.call(event, { ...fields, agent_id: this.sessionID }))
     const note = await this.report(event, fields)
     if (note) this.#unsent.push(note.text)
+    if (note?.lines) this.#hasMail = true
     return note
   }
 
   /**
    * @param {string} prompt
-   * @param {Conversation["lastPrompt"]} [message]
+   * @param {{ headless?: boolean }} [origin]
    */
-  async prompted(prompt, message) {
-    this.lastPrompt = message && { agent: message.agent, model: message.model }
+  async prompted(prompt, origin) {
     const starts = this.#status === "idle"
     if (starts) this.#reset()
-    const note = starts ? await this.show("UserPromptSubmit", { prompt }) : undefined
+    this.hasPrompt = true
+    this.wasStoppedOverMail = false
+    const note = starts ? await this.show("UserPromptSubmit", { prompt, ...origin }) : undefined
     for (const resolve of this.#onPrompt.splice(0)) resolve()
     return note
   }
@@ -1109,6 +1111,7 @@ class Conversation {
     this.#windingDown = ended && this.#failed
     this.#onStatus?.()
     if (!ended) return
+    this.wasStoppedOverMail = this.#hasMail && (this.#failed || this.#unsent.length > 0) && !this.#error
     // A rejected permission ends a turn without an error, and without a request for the last tool results.
     if (this.#failed || this.#unsent.length > 0) void this.report("Interrupt", { error: this.#error })
     else if (this.#requested && !this.isHeadless) void this.#stopOrContinue()
@@ -1152,7 +1155,6 @@ class Conversation {
  * @property {(target: Conversation, working: Conversation, note: Note) => Promise<void>} startTurn Returns once the hook has run for its prompt.
  * @property {(prompt: PermissionPrompt, reply: "once" | "reject", message?: string) => Promise<void>} replyToPermission
  * @property {(guard: Guard, title: string) => Promise<{ id: string }>} guardedSession Finds or creates it.
- * @property {() => Promise<string>} [openSession] Creates a session, shows it in the window, and returns its id.
  */
 /** @typedef {{ id: string, sessionID: string, permission: string, patterns: readonly string[], metadata?: object, callID?: string }} PermissionPrompt */
 /** @typedef {Parameters<NonNullable<Hooks["experimental.chat.messages.transform"]>>[1]["messages"]} Messages */

@@ -5,7 +5,7 @@ import json
 import re
 import shlex
 
-from support.harnesses import HARNESSES, Copilot, Gemini, Kimi, OpenCode
+from support.harnesses import HARNESSES, Codex, Copilot, Gemini, Kimi, OpenCode
 from support.lab import Person, merge, until
 
 
@@ -39,22 +39,27 @@ def can_wake(person, name="mcp"):
     return until(lambda: (now := person.agent(name)).get("state") == "idle" and now["wakes"])
 
 
-def interrupt(agent, window, person):
-    """Presses Esc until the running turn has ended."""
+def interrupt(agent, window, person, key="Escape", name="mcp"):
+    """Presses a key until the running turn has ended."""
     if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
-        assert until(
-            lambda: window.keys("Escape") or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05
-        )
-        assert is_idle(person)
-    else:  # OpenCode wants it twice.
-        assert until(lambda: window.keys("Escape") or until(lambda: person.agent()["state"] == "idle", 3))
+        assert until(lambda: window.keys(key) or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05)
+        assert is_idle(person, name), window.screen
+    else:
+        if isinstance(agent, OpenCode):  # It wants two.
+            window.keys(key)
+            window.shows("again to interrupt", 3)
+        elif isinstance(agent, Codex) and key == "C-c":  # It asks what to do.
+            window.keys(key)
+            assert window.shows("Cancel task"), window.screen
+            key = "Enter"
+        assert until(lambda: window.keys(key) or until(lambda: person.agent(name)["state"] == "idle", 3)), window.screen
 
 
 def open_window(agent, folder):
     """Starts the harness in a folder of the home, and waits until mail can reach it."""
     cwd = agent.home / folder
     window = agent.interactive(*(["--yolo"] if isinstance(agent, Gemini) else []), cwd=cwd)
-    greet_opencode_2(agent, window)
+    greet_opencode(agent, window)
     assert (is_idle if isinstance(agent, Gemini) else can_wake)(agent.person, folder), window.screen
     return window
 
@@ -63,9 +68,9 @@ def is_opencode_2(agent):
     return isinstance(agent, OpenCode) and not agent.is_version_1()
 
 
-def greet_opencode_2(agent, window):
-    """Has one turn in OpenCode 2, whose window cannot be woken before that."""
-    if is_opencode_2(agent):
+def greet_opencode(agent, window):
+    """Has one turn in OpenCode, whose window cannot be woken before that."""
+    if isinstance(agent, OpenCode):
         window.type("Hello.")
         agent.model.next().say()
 

@@ -39,6 +39,10 @@ class Harness:
     unattended = ()  # flags with which its shell and hooks run without a terminal
     question = None  # words on its screen while it asks for a permission
     project_settings = ()  # files of a project that make it run commands
+    script_flags = (("-p",),)  # each way in which a script has it print the answer to a prompt
+    resume_flags = ("--continue",)  # opens the folder's last conversation
+    clear_command = "/clear"
+    stop_keys = ("Escape", "C-c")  # each of them ends a running turn
     node = None  # the conda package of the Node.js that it needs, if the system's may be too old
 
     @classmethod
@@ -234,6 +238,7 @@ class Codex(Harness):
     ready, unattended = " · ~/", ("--dangerously-bypass-hook-trust",)
     question = "Would you like to"
     project_settings = (".codex/config.toml",)
+    script_flags, resume_flags = (("exec",),), ("resume", "--last")
 
     def configure(self):
         self.env |= {"LAB_KEY": KEY}
@@ -312,6 +317,7 @@ class Gemini(Harness):
     ready, unattended = "Type your message", ("--yolo",)
     question = "Allow once"
     project_settings = (".gemini/settings.json",)
+    script_flags, resume_flags = (("-p",), ()), ("--resume", "latest")
 
     def configure(self):
         self.env |= {"GOOGLE_GEMINI_BASE_URL": self.model.url, "GEMINI_API_KEY": KEY}
@@ -359,6 +365,7 @@ class OpenCode(Harness):
     ready = "Ask anything"
     question = "Allow once"
     project_settings = ("opencode.json",)
+    script_flags, stop_keys = (("run",),), ("Escape",)
 
     @classmethod
     def is_version_1(cls) -> bool:
@@ -476,6 +483,7 @@ class Pi(Harness):
     oldest = "1.3.0"
     ready, node = "%/", "nodejs=22"
     project_settings = (".pi/mcp.json",)
+    script_flags, clear_command, stop_keys = (("-p",), ()), "/new", ("Escape",)
 
     def configure(self):
         self.env |= {"PI_OFFLINE": "1"}
@@ -505,6 +513,7 @@ class Qwen(Harness):
     ready, unattended, node = "Type your message", ("--yolo",), "nodejs=22"
     question = "Yes, allow once"
     project_settings = (".qwen/settings.json", ".mcp.json")
+    script_flags = (("-p",), ())
 
     def configure(self):
         self.env |= {"OPENAI_BASE_URL": f"{self.model.url}/v1", "OPENAI_API_KEY": KEY, "OPENAI_MODEL": "model"}

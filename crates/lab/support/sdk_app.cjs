@@ -1,6 +1,6 @@
 // An application on the Agent SDK: node sdk_app.cjs SDK CLAUDE editor|script PERMISSION_MODE
 //
-// An editor keeps its input open, and its person never answers a question. A script allows everything.
+// An editor keeps its input open, and its person never answers a question. A script allows everything. SIGUSR2 is the stop button.
 
 const [sdk, claude, kind, permissionMode] = process.argv.slice(2)
 const forever = new Promise(() => {})
@@ -18,7 +18,9 @@ async function main() {
     permissionMode,
     canUseTool: async (_, updatedInput) => (kind === "editor" ? forever : { behavior: "allow", updatedInput }),
   }
-  for await (const message of query({ prompt: kind === "editor" ? typed() : "Work.", options })) {
+  const messages = query({ prompt: kind === "editor" ? typed() : "Work.", options })
+  process.on("SIGUSR2", () => messages.interrupt())
+  for await (const message of messages) {
     if (message.type === "result") console.log(message.result)
   }
 }

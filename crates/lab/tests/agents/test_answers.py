@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from support.agents import can_wake, greet_opencode_2, init, interrupt, is_idle, is_opencode_2, open_window
+from support.agents import can_wake, greet_opencode, init, interrupt, is_idle, open_window
 from support.harnesses import ClaudeCode, Codex, Copilot, Gemini, OpenCode, Qwen
 from support.lab import CHECKOUT, Person, Terminal, Window, until
 from support.players import PORT, TESTS, Obedient, Plain
@@ -42,8 +42,8 @@ def test_the_first_guide_runs_word_for_word(lab, agent, model):
             assert isinstance(agent, Gemini), text
             windows[told[1]].type("go on")
 
-    # OpenCode 2 was told the tool's name with its greeting, and the scripted model remembers nothing.
-    reminder = " (messaging_send)" if is_opencode_2(agent) else ""
+    # OpenCode was told the tool's name with its greeting, and the scripted model remembers nothing.
+    reminder = " (messaging_send)" if isinstance(agent, OpenCode) else ""
     windows["shop"].type(re.search(r'Tell `shop`: "(.*)"', GUIDE)[1] + reminder)
     if model is Obedient:
         assert until(lambda: person.cli("task", "list", "--all")["tasks"])
@@ -163,7 +163,7 @@ def test_the_fence_is_explained_again_after_compaction(lab, harness, command):
     agent = harness(lab.bob)
     agent.setup("--allow", "--wake")
     window = agent.interactive()
-    greet_opencode_2(agent, window)
+    greet_opencode(agent, window)
     Plain(agent)
 
     def explains(text):

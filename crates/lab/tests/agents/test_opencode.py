@@ -8,7 +8,7 @@ import sqlite3
 
 import pytest
 
-from support.agents import can_wake, greet_opencode_2
+from support.agents import can_wake, greet_opencode, interrupt
 from support.harnesses import OPENCODE_2, TOOLS, OpenCode
 from support.lab import descendants, merge, until
 
@@ -166,10 +166,29 @@ def test_a_new_window_is_woken_although_its_server_registers_late(lab, agent):
     window = agent.interactive()
     assert until(lambda: any(is_server(pid) for pid in lab.processes()))
     lab.bob.cli("daemon", "start")
-    greet_opencode_2(agent, window)
+    greet_opencode(agent, window)
     assert until(lambda: lab.bob.agent().get("wakes"))
     lab.bob.mail("me/mcp", "first-words")
     assert "first-words" in agent.model.next().new
+
+
+@pytest.mark.long
+def test_a_wake_never_has_another_agent_or_model_than_the_window(lab, agent):
+    merge(agent.settings, {"provider": {"lab": {"models": {"other": {"tool_call": True}}}}})
+    agent.setup("--allow", "--wake")
+    window = agent.interactive("--agent", "plan", "-m", "lab/other")
+    lab.bob.mail("me/mcp", "early-words")
+    assert not agent.model.maybe(10), "the plugin cannot know yet what the window shows"
+
+    window.type("Hello.")
+    prompted = agent.model.next()
+    prompted.say()
+    assert can_wake(lab.bob)
+    lab.bob.mail("me/mcp", "later-words")
+    woken = agent.model.next()
+
+    for turn, words in ((prompted, "early-words"), (woken, "later-words")):
+        assert words in turn.new and turn.body["model"] == "other" and "plan mode" in turn.new.lower()
 
 
 def test_version_2_has_tools_delivery_and_wake_and_its_shell_is_an_agents(lab):
@@ -191,6 +210,29 @@ def test_version_2_has_tools_delivery_and_wake_and_its_shell_is_an_agents(lab):
     assert until(lambda: alice.got("by-tool")) == "bob/mcp@desk" and can_wake(bob)
     bob.mail("me/mcp", "wake-words")
     assert "wake-words" in agent.model.next().new
+
+
+@pytest.mark.long
+def test_the_service_of_version_2_passes_a_stopped_request_to_the_next_window_and_not_to_a_script(lab):
+    agent, bob = OPENCODE_2(lab.bob), lab.bob
+    agent.setup("--allow", "--wake")
+    window = agent.interactive()
+    greet_opencode(agent, window)
+    assert can_wake(bob)
+    bob.cli("send", "me/mcp", "stopped-task", "--task")
+    agent.model.next().call(*agent.shell("true")).start(agent.shell("touch begun; sleep 600"))
+    assert until((bob.work / "begun").exists)
+    interrupt(agent, window, bob)
+    lab.tmux("kill-session", "-t", window.name)
+
+    script = agent.spawn("run", "Work.")
+    turn = agent.model.next(60).call(*agent.shell("true"))
+    turn.say()
+    assert "stopped-task" not in turn.text and script.wait(30) == 0
+
+    agent.interactive().type("Go on.")
+    turn = agent.model.next()
+    assert "stopped-task" in turn.new and "You are bob/mcp." in turn.new
 
 
 def test_the_shell_of_version_2_is_an_agents_without_the_plugin(lab):

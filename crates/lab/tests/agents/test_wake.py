@@ -206,3 +206,18 @@ def test_wake_hosts_runs_for_a_real_session_in_its_folder(lab):
     woken = bob.work / "woken"
     assert until(lambda: woken.exists() and woken.read_text())
     assert json.loads(woken.read_text()) == {"session": "mcp", "envelopeIds": [id]}
+
+
+@pytest.mark.long
+def test_a_headless_run_that_a_wake_command_starts_gets_the_windows_mail(lab):
+    agent, bob = ClaudeCode(lab.bob), lab.bob
+    variables = [f"{name}={value}" for name, value in agent.env.items()]
+    command = ["/usr/bin/setsid", "--fork", "env", *variables, str(agent.path), "-p", "You have messages."]
+    bob.configure({"wake": {"hosts": {"mcp": {"kind": "command", "argv": command}}}})
+    idle(agent).type("/exit")
+    assert until(lambda: bob.agent()["state"] == "kept")
+
+    bob.mail("me/mcp", "for-the-woken")
+
+    turn = agent.model.next(60).call(*agent.shell("echo"))
+    assert "for-the-woken" in turn.text and "You are bob/mcp." in turn.text

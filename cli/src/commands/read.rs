@@ -24,7 +24,7 @@ use crate::help::complete;
 use crate::input::item::MailboxItemRef;
 use crate::mail::exchange::PersonsExchangeReader;
 use crate::mail::mailbox::CliMailbox;
-use crate::mail::{last_chat, last_read};
+use crate::mail::{files, last_chat, last_read};
 use crate::terminal::render::message::{
     attachments_section, render_answer, render_body, render_received,
 };
@@ -33,6 +33,8 @@ use crate::terminal::render::{
     CliOutput, KeyValueList, format_past_time, safe_line, task, wrap_with_prefix,
 };
 use crate::terminal::untrusted::author;
+
+const ON_ITS_WAY: &str = "A file of this message is still on its way.";
 
 /// Read a message, or show the delivery status of one that you sent
 ///
@@ -182,6 +184,10 @@ impl ReadArgs {
         let names = link.fetch_display_names(&read).await;
         match &read {
             ItemRead::Received { item, message } => {
+                let params = GetItem { key: mailbox_key, id, message: false };
+                let is_arriving = !files::stored_files(message).is_empty()
+                    && link.call::<call::InboxGet>(&params).await?.files_arriving;
+                let report = if is_arriving { report.with_note(ON_ITS_WAY) } else { report };
                 let exchange = PersonsExchangeReader::new(context, link).load(id).await;
                 Ok(self.show(context, &names, report, &ShownMail { item, message, exchange }, ""))
             }
@@ -218,6 +224,9 @@ impl ReadArgs {
                 }
                 if let Some(message) = message {
                     text += &render_body(&context.screen, message);
+                    if files::is_uploading(context, message).await {
+                        return Ok(CliOutput { text, ..report.with_note(ON_ITS_WAY) });
+                    }
                 }
                 Ok(CliOutput { text, ..report })
             }

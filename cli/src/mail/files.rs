@@ -95,6 +95,19 @@ pub(crate) async fn finish_uploads<T>(
     sent
 }
 
+/// Whether this device is still uploading a file of a message that it has sent.
+pub(crate) async fn is_uploading(context: &CliContext, message: &A2aObject) -> bool {
+    let files = stored_files(message);
+    let check = move |place: &Place, observer: Observer<'_>| {
+        files::await_uploads(place, &files, Some(Instant::now()), observer)
+    };
+    run_transfer_thread(context, "", check).await.is_ok_and(|pending| pending.is_some())
+}
+
+pub(crate) fn stored_files(message: &A2aObject) -> Vec<StoredFile> {
+    message.parts().filter_map(|(_, part)| StoredFile::of_part(part)).collect()
+}
+
 /// Writes every part of a message into a folder, and returns the names.
 pub(crate) async fn save(
     context: &CliContext,

@@ -233,8 +233,8 @@ pub async fn send(
                 thread: *thread,
                 client_id: Printable::parse(key).ok(),
             };
-            client.call::<call::PersonSend>(&send).await?;
-            Ok(String::new())
+            let sent = client.call::<call::PersonSend>(&send).await?;
+            Ok(sent.describe_not_woken().unwrap_or_default())
         }
         MessageDestination::Agent { address, reply_to, task } => {
             let plain_send = build_send(address, key).await?;

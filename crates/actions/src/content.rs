@@ -351,7 +351,7 @@ pub async fn load_agent_mail(
     let reader = ExchangeReader::new(client);
     let mut cached_bodies = std::mem::take(bodies);
     let mut entries = Vec::new();
-    for entry in listed_entries {
+    for entry in crate::exchange::in_order_of_writing(&listed_entries) {
         let key = (entry.cursor().id, entry.changed_at());
         let loaded = match cached_bodies.remove(&key).or_else(|| bodies.get(&key).cloned()) {
             Some(found) => found,

@@ -3,6 +3,7 @@
 //!
 //! The command line, the terminal interface and the phone page show this, and decide none of it themselves.
 
+mod order;
 mod reply;
 
 use messaging_client::{Client, ClientError};
@@ -17,6 +18,7 @@ use tokio::sync::OnceCell;
 use crate::names::DisplayNames;
 use crate::overview::MAILBOX;
 use crate::question;
+pub use order::in_order_of_writing;
 pub use reply::{ReplyTarget, reply_heading};
 
 /// A message's place in its exchange.

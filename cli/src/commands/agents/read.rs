@@ -11,6 +11,7 @@ use clap_complete::ArgValueCompleter;
 use messaging_actions::action::list_outcomes;
 use messaging_actions::calls::dismiss_outcomes;
 use messaging_actions::content::show_approved_as_delivered;
+use messaging_actions::exchange::in_order_of_writing;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::call;
@@ -117,7 +118,13 @@ impl AgentsReadArgs {
                 Ok(report(&table))
             }
             AgentRead::Entries { entries, more, .. } => {
-                let full_entries = transcript::fetch_full_entries(context, &link, entries).await?;
+                // A program takes its next cursor from the first entry.
+                let shown = if context.globals.json {
+                    entries.clone()
+                } else {
+                    in_order_of_writing(entries)
+                };
+                let full_entries = transcript::fetch_full_entries(context, &link, &shown).await?;
                 if context.prints_for_person() {
                     note_shown_outcomes(context, &link, entries).await;
                 }
@@ -198,7 +205,8 @@ pub(in crate::commands) async fn with_mail_of(
                 let names = link.fetch_display_names(&entries).await;
                 let with = safe_line(&names.format_conversation(&listed.conversation));
                 let mut text = format!("{} and {with}:\n", context.screen.format_own_agent(agent));
-                let full_entries = transcript::fetch_full_entries(context, &link, &entries).await?;
+                let shown = in_order_of_writing(&entries);
+                let full_entries = transcript::fetch_full_entries(context, &link, &shown).await?;
                 text += &transcript::render(&context.screen, &names, &full_entries);
                 if more && let Some(EntryCursor { at, id }) = entries.first().map(ConvEntry::cursor)
                 {

@@ -70,7 +70,10 @@ pub(crate) async fn run(
     let used_rows: usize =
         [&heading, &quote, &given_text].map(|text| text.lines().count()).iter().sum();
     style.height = style.height.saturating_sub(used_rows + MENU_ROWS);
-    let page = story.as_ref().map(|story| (story, StoryPage::new(story, style)));
+    let mut page = story.as_ref().map(|story| (story, StoryPage::new(story, style)));
+    if let Some((story, page)) = &mut page {
+        page.other_computers = crate::why::passages::other_computers(context, story).await;
+    }
     if let Some((_, page)) = page.as_ref().filter(|(story, _)| is_worth_showing(question, story)) {
         context.print_to_stderr(&format!("\n{}\n{given_text}", page.render(&[])));
     } else {

@@ -406,7 +406,11 @@ impl ChatFollower {
                 link.call::<call::PersonSend>(&line).await
             }
         };
-        let Err(fault) = send_result else { return Ok(()) };
+        let fault = match send_result.map(|sent| sent.describe_not_woken()) {
+            Ok(None) => return Ok(()),
+            Ok(Some(note)) => return stage.show_note(&note),
+            Err(fault) => fault,
+        };
         self.unsent = Some((text.clone(), idempotency_key));
         stage.print_send_failure(&text, &fault)?;
         if fault.is_daemon_unavailable() && link.is_some() { Err(fault.into()) } else { Ok(()) }

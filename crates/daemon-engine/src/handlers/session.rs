@@ -68,6 +68,7 @@ pub(super) fn register(
     let proxied = params.proxied;
     let model = params.model;
     let is_forked = params.forked;
+    let is_before_hooks = params.opens.is_some();
     let opened = params.opens.clone().or_else(|| conversation.clone());
     let state = if hooks == Some(true) { params.state } else { None };
 
@@ -159,6 +160,12 @@ pub(super) fn register(
             conversation.as_ref().map(|id| id.as_str()),
             is_forked,
         )?;
+        if let Some(id) = opened
+            && is_before_hooks
+            && !row.hooks
+        {
+            follow_reopened_window(engine, cx, &row, id)?;
+        }
         if state == Some(SessionState::Idle) || hooks == Some(false) {
             conversation_purposes::apply(cx.tx, row.id, PurposeEvent::TurnEnded)?;
         }
@@ -248,6 +255,21 @@ fn follow_conversation(
             Ok(())
         }
         _ => withholding::on_conversation_changed(engine, cx, session),
+    }
+}
+
+/// Gives a window the open requests of the closed one whose session it has reused. No hook reports its conversation
+/// before the first prompt, and those requests should wake it.
+fn follow_reopened_window(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: &SessionRow,
+    opened: &str,
+) -> Result<(), StoreError> {
+    match conversations::reported(cx.tx, session.id)? {
+        Some(last) if last == opened => withholding::on_conversation_changed(engine, cx, session),
+        Some(_) => withholding::on_conversation_left(engine, cx, session),
+        None => Ok(()),
     }
 }
 

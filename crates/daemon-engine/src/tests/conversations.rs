@@ -23,15 +23,19 @@ enum ConversationChange {
     Clear,
     /// The harness names the next conversation only later.
     UnnamedClear,
+    /// A server outlives its window, and the next window opens this conversation.
+    Reopen(&'static str),
 }
 
 const REQUESTS: [MailKind; 4] =
     [MailKind::TypedQuestion, MailKind::AgentsQuestion, MailKind::TrustedQuestion, MailKind::Task];
-const CHANGES: [ConversationChange; 4] = [
+const CHANGES: [ConversationChange; 6] = [
     ConversationChange::Restart,
     ConversationChange::RestartAfterWeekend,
     ConversationChange::Clear,
     ConversationChange::UnnamedClear,
+    ConversationChange::Reopen("first"),
+    ConversationChange::Reopen("second"),
 ];
 
 /// Bob's window `web`, which has been shown a message.
@@ -99,6 +103,10 @@ impl ShownMailFixture {
             }
             ConversationChange::Clear => _ = self.web("session.register", window("second")),
             ConversationChange::UnnamedClear => _ = self.web("session.cleared", json!({})),
+            ConversationChange::Reopen(id) => {
+                self.web("session.register", json!({"agent": "codex", "hooks": false}));
+                self.web("session.register", json!({"agent": "codex", "opens": id}));
+            }
         }
     }
 

@@ -21,7 +21,7 @@ use messaging_core::stage::Stage;
 use messaging_ipc::error::Reason;
 use messaging_ipc::methods::msg::{Send, Sent};
 use messaging_ipc::scalars::{Room, Target};
-use messaging_ipc::shapes::{DelegationSummary, Expect, TaskOrMessage};
+use messaging_ipc::shapes::{DelegationSummary, Expect, REPLY_EXTENSION, TaskOrMessage};
 use messaging_store::StoreError;
 use serde::Deserialize as _;
 
@@ -90,6 +90,14 @@ fn check_caller(
         return Err(invalid_field_error(
             "metadata",
             "only the daemon writes the approval extension",
+        ));
+    }
+    // Views name the person as the author of such a message.
+    let reply_options = params.metadata.as_ref().and_then(|all| all.members().get(REPLY_EXTENSION));
+    if reply_options.is_some_and(|options| options.get("byPerson").is_some()) {
+        return Err(invalid_field_error(
+            "metadata",
+            "only the daemon marks an answer as the person's",
         ));
     }
     if let Some(browser) = engine.ipc.browser_token_hash(call.conn()) {

@@ -216,3 +216,14 @@ fn only_its_sender_closes_a_question_and_only_one_for_the_person() {
         assert_eq!(holders(&fixture, BOB, "Why?").iter().sum::<i64>(), 1, "nothing is erased");
     }
 }
+
+#[test]
+fn no_session_can_mark_its_own_message_as_its_persons_answer() {
+    let (mut fixture, [alice, ..]) = team();
+    let api = fixture.announced_session(ALICE, "api");
+    for session in [&alice, &api] {
+        let metadata = json!({REPLY_EXTENSION: {"byPerson": true}});
+        let params = json!({"to": "bob/cli", "parts": [{"text": "Yes."}], "metadata": metadata});
+        assert_eq!(fixture.ask(session, "msg.send", params).unwrap_err(), "invalid_request");
+    }
+}

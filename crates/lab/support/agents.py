@@ -44,6 +44,8 @@ def interrupt(agent, window, person, key="Escape", name="mcp"):
     if isinstance(agent, Copilot):  # It wants two in quick succession, and takes the prompt back.
         assert until(lambda: window.keys(key) or until(lambda: "Working" not in window.screen, 0.3, 0.05), 30, 0.05)
         assert is_idle(person, name), window.screen
+        # One Esc too many opens a dialog.
+        assert until(lambda: not window.shows("Rewind", 1) or window.keys("Escape")), window.screen
     else:
         if isinstance(agent, OpenCode):  # It wants two.
             window.keys(key)

@@ -108,7 +108,8 @@ class Day:
         self.send_and_stop()
         self.close(self.window)
         self.window = self.agent.window(*self.agent.resume_flags, *self.flags)
-        assert until(lambda: self.person.agent(AGENT)["state"] != "kept", 240), self.window.screen
+        if not is_opencode_2(self.agent):  # It gets the address with its first prompt.
+            assert until(lambda: self.person.agent(AGENT)["state"] != "kept", 240), self.window.screen
         assert until(lambda: re.search(r"sleep 600|Answer to", self.window.screen), 120), self.window.screen
         self.prompt_unless_woken()
 
@@ -166,7 +167,12 @@ class Day:
         if isinstance(self.agent, Copilot):  # Esc has put the stopped prompt back.
             window.keys("C-u")
         window.type(text)
-        assert until(lambda: any(text in turn.new for turn in self.agent.model.turns), 60), window.screen
+
+        def has_arrived() -> bool:
+            return any(text in turn.new for turn in self.agent.model.turns)
+
+        # A harness that is still starting can drop the Enter.
+        assert until(lambda: until(has_arrived, 10) or window.keys("Enter"), 60), window.screen
         self.wait_until_idle()
 
     def wait_until_idle(self) -> None:
@@ -174,8 +180,12 @@ class Day:
 
     @property
     def flags(self) -> list[str]:
+        return [*PERMISSIVE[HARNESSES[self.agent.name]], *self.server_flags]
+
+    @property
+    def server_flags(self) -> list[str]:
         # The background service of OpenCode 2 would keep a closed window's conversation open.
-        return ["--standalone"] if is_opencode_2(self.agent) else PERMISSIVE[HARNESSES[self.agent.name]]
+        return ["--standalone"] if is_opencode_2(self.agent) else []
 
     def open_window(self) -> Window:
         return self.agent.interactive(*self.flags)
@@ -194,7 +204,7 @@ class Day:
     def run_script(self, flags: tuple[str, ...]) -> str:
         """Runs the harness as `$(…)` in a terminal would, and returns its output."""
         output = self.person.lab.dir / "script.out"
-        argv = ["sh", "-c", f'"$@" >{output}', "sh", self.agent.path, *flags, SCRIPT_PROMPT]
+        argv = ["sh", "-c", f'"$@" >{output}', "sh", self.agent.path, *flags, *self.server_flags, SCRIPT_PROMPT]
         window = Window(self.person.lab, argv, self.agent.env, self.person.work)
         assert window.shows("ENDED", 240), window.screen
         return output.read_text()

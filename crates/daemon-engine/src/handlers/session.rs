@@ -21,7 +21,7 @@ use super::{
 };
 use crate::agents::withholding;
 use crate::clients::causal_budget;
-use crate::clients::sessions::headless::{self, HeadlessRun};
+use crate::clients::sessions::headless::HeadlessRun;
 use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
 use crate::store::conversation_purposes::{self, PurposeEvent};
@@ -137,7 +137,7 @@ pub(super) fn register(
     let mut before = known.as_ref();
     let is_agents_command = engine.ipc.is_agents_command(call.conn());
     let opened = if is_agents_command { None } else { opened.as_ref().map(|id| id.as_str()) };
-    if settle_address(cx, before, &row, &mut options, opened)? {
+    if sessions::resume::settle_address(cx, before, &row, &mut options, opened)? {
         row = rows::get(cx.tx, row.id)?.ok_or(StoreError::Corrupt)?;
         before = None;
         engine.presence.mark_changed();
@@ -207,28 +207,6 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peek_enabled(cx.tx, row.id)?,
     }))
-}
-
-/// Gives a session the address of the conversation that it has `opened`, and records in `options` what holds the
-/// address. Returns whether the session has a new name.
-fn settle_address(
-    cx: &mut TurnContext<'_, '_>,
-    before: Option<&SessionRow>,
-    session: &SessionRow,
-    options: &mut NewSessionOptions,
-    opened: Option<&str>,
-) -> CallResult<bool> {
-    if before.is_none_or(|before| before.closed_at.is_some()) {
-        options.origin.holder = headless::holder_of(options.headless.as_ref(), &session.name);
-    }
-    let (Some(id), SessionKind::Agent) = (opened, session.kind()) else { return Ok(false) };
-
-    let is_renamed = sessions::resume::restore_address(cx, before, session, options, id)?;
-    if is_renamed || options.headless.is_none() {
-        let name = rows::get(cx.tx, session.id)?.ok_or(StoreError::Corrupt)?.name;
-        options.origin.holder = headless::holder_of(options.headless.as_ref(), &name);
-    }
-    Ok(is_renamed)
 }
 
 /// Records which conversation has a session, because an approval is for only one.

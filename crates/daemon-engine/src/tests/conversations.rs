@@ -105,7 +105,10 @@ impl ShownMailFixture {
             ConversationChange::UnnamedClear => _ = self.web("session.cleared", json!({})),
             ConversationChange::Reopen(id) => {
                 self.web("session.register", json!({"agent": "codex", "hooks": false}));
-                self.web("session.register", json!({"agent": "codex", "opens": id}));
+                self.web(
+                    "session.register",
+                    json!({"agent": "codex", "model": "window", "opens": id}),
+                );
             }
         }
     }

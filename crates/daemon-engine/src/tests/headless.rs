@@ -142,13 +142,15 @@ fn editor_gets_the_windows_address_unless_it_has_used_its_own() {
 }
 
 #[test]
-fn script_on_a_shared_server_leaves_the_windows_mail_at_its_address() {
-    let mut fixture = ShopFixture::new();
-    let (shared, _) = fixture.start(window(), "typed");
-    fixture.write("shop");
+fn script_on_a_shared_server_leaves_waiting_mail_at_its_address() {
+    for earlier in [window(), script()] {
+        let mut fixture = ShopFixture::new();
+        let (shared, _) = fixture.start(earlier, "earlier");
+        fixture.write("shop");
 
-    assert_eq!(fixture.report(&shared, script(), "scripted"), "shop-2");
+        assert_eq!(fixture.report(&shared, script(), "scripted"), "shop-2");
 
-    assert!(fixture.engines.texts(&shared).is_empty());
-    assert_eq!(fixture.run(window(), "next"), ("shop".into(), 1));
+        assert!(fixture.engines.texts(&shared).is_empty());
+        assert_eq!(fixture.run(window(), "next"), ("shop".into(), 1));
+    }
 }

@@ -4,6 +4,7 @@
 use messaging_core::ids::SessionName;
 use messaging_store::{StoreError, StoreReader};
 
+use crate::store::inbox;
 use crate::store::session_origins::{self, AddressHolder};
 use crate::store::sessions::{self, SessionId, SessionRow};
 
@@ -47,10 +48,19 @@ impl HeadlessRun {
                 || !self.is_named_after_folder
                 || sessions::finished(view)?.contains(kept)))
     }
+
+    /// Whether a running session has mail that waits for its folder's next window.
+    pub(super) fn must_leave_mail(
+        &self,
+        view: &StoreReader<'_>,
+        session: &SessionRow,
+    ) -> Result<bool, StoreError> {
+        Ok(self.is_named_after_folder && inbox::count_unread(view, session.id)? > 0)
+    }
 }
 
 /// Returns what holds an address after a registration. `run` is `None` for a window.
-pub(crate) fn holder_of(run: Option<&HeadlessRun>, name: &SessionName) -> AddressHolder {
+pub(super) fn holder_of(run: Option<&HeadlessRun>, name: &SessionName) -> AddressHolder {
     match run {
         None => AddressHolder::Window,
         Some(run) if run.woken_names.contains(name) => AddressHolder::WokenRun,

@@ -7,18 +7,41 @@ use messaging_core::ids::SessionName;
 use messaging_store::{StoreError, StoreReader};
 
 use super::{
-    NewSessionOptions, close, delete_session_data, forget_conversation, keep_addressable, names,
-    transfer_to_successor,
+    NewSessionOptions, close, delete_session_data, forget_conversation, headless, keep_addressable,
+    names, transfer_to_successor,
 };
+use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, AddressHolder, SessionOrigin};
 use crate::store::sessions::{self, SessionRow, WorkerTreePosition};
 use crate::store::{agent_lists, conversations, groups, inbox};
 use crate::turn::ctx::{CallResult, TurnContext};
 
+/// Gives a session the address of the conversation that it has `opened`, and records in `options` what holds the
+/// address. Returns whether the session has a new name.
+pub(crate) fn settle_address(
+    cx: &mut TurnContext<'_, '_>,
+    before: Option<&SessionRow>,
+    session: &SessionRow,
+    options: &mut NewSessionOptions,
+    opened: Option<&str>,
+) -> CallResult<bool> {
+    if before.is_none_or(|before| before.closed_at.is_some()) {
+        options.origin.holder = headless::holder_of(options.headless.as_ref(), &session.name);
+    }
+    let (Some(id), SessionKind::Agent) = (opened, session.kind()) else { return Ok(false) };
+
+    let is_renamed = restore_address(cx, before, session, options, id)?;
+    if is_renamed || options.headless.is_none() {
+        let name = sessions::get(cx.tx, session.id)?.ok_or(StoreError::Corrupt)?.name;
+        options.origin.holder = headless::holder_of(options.headless.as_ref(), &name);
+    }
+    Ok(is_renamed)
+}
+
 /// Renames a session that has just opened a conversation, if the right name is free. Returns whether it did.
 ///
 /// `before` is the session before this registration.
-pub(crate) fn restore_address(
+fn restore_address(
     cx: &mut TurnContext<'_, '_>,
     before: Option<&SessionRow>,
     row: &SessionRow,
@@ -35,8 +58,14 @@ pub(crate) fn restore_address(
     }
 
     let earlier_holder = options.origin.holder;
-    // A server that windows share with scripts can give a window's session to a script.
-    if earlier_holder == AddressHolder::Window && options.headless.is_some() {
+    let last_conversation = conversations::reported(cx.tx, row.id)?;
+    let is_same = last_conversation.as_deref() == Some(conversation);
+    // A server that outlives its conversations gives a script the session of an earlier one.
+    let is_reused = last_conversation.is_some() && !is_same;
+    if let Some(run) = &options.headless
+        && (earlier_holder == AddressHolder::Window
+            || (is_reused && run.must_leave_mail(cx.tx, row)?))
+    {
         let name = names::first_available_name(cx, plain)?;
         names::evict_if_at_limit(cx)?;
         rename(cx, row, earlier_holder, &name, None)?;
@@ -45,7 +74,6 @@ pub(crate) fn restore_address(
 
     // An editor looks like a script at first. A new name would cut it off from the answers to what it has sent.
     let has_become_window = earlier_holder != AddressHolder::Window && options.headless.is_none();
-    let is_same = conversations::current(cx.tx, row.id)?.as_reported() == Some(conversation);
     if is_same && (!has_become_window || sessions::has_mail(cx.tx, row.id)?) {
         return Ok(false);
     }

@@ -26,7 +26,6 @@ use crate::clients::sessions::{self, NewSessionOptions};
 use crate::engine::DaemonEngine;
 use crate::store::conversation_purposes::{self, PurposeEvent};
 use crate::store::conversations::ConversationId;
-use crate::store::session_kind::SessionKind;
 use crate::store::session_origins::{self, SessionOrigin};
 use crate::store::sessions::{self as rows, SessionRow, WorkerTreePosition};
 use crate::store::{conversations, inbox, notes, workers};

@@ -19,7 +19,7 @@ enum MailKind {
 #[derive(Clone, Copy, Debug)]
 enum ConversationChange {
     Restart,
-    RestartAfterWeekend,
+    RestartNextDay,
     Clear,
     /// The harness names the next conversation only later.
     UnnamedClear,
@@ -31,7 +31,7 @@ const REQUESTS: [MailKind; 4] =
     [MailKind::TypedQuestion, MailKind::AgentsQuestion, MailKind::TrustedQuestion, MailKind::Task];
 const CHANGES: [ConversationChange; 6] = [
     ConversationChange::Restart,
-    ConversationChange::RestartAfterWeekend,
+    ConversationChange::RestartNextDay,
     ConversationChange::Clear,
     ConversationChange::UnnamedClear,
     ConversationChange::Reopen("first"),
@@ -94,10 +94,10 @@ impl ShownMailFixture {
 
     fn change_conversation(&mut self, change: ConversationChange) {
         match change {
-            ConversationChange::Restart | ConversationChange::RestartAfterWeekend => {
+            ConversationChange::Restart | ConversationChange::RestartNextDay => {
                 self.engines.leave(&self.web);
-                if matches!(change, ConversationChange::RestartAfterWeekend) {
-                    self.engines.advance(3 * 86_400_000);
+                if matches!(change, ConversationChange::RestartNextDay) {
+                    self.engines.advance(25 * 3_600_000);
                 }
                 self.web = self.engines.session(1, "web", window("second"));
             }

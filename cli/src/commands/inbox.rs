@@ -60,6 +60,7 @@ impl InboxArgs {
             limit: Count::clamped(self.limit),
             id_suffix: None,
             before: None,
+            by_writing: context.prints_for_person(),
         };
         let page = link.call::<call::InboxList>(&list_params).await?;
         let mut table = OutputTable::new(&["ID", "FROM", "KIND", "AGE", "PREVIEW"], "No messages.");

@@ -113,6 +113,7 @@ impl ReadArgs {
             limit: Count::clamped(u64::MAX),
             id_suffix: None,
             before: None,
+            by_writing: context.is_typed_command(),
         };
         let items = link.call::<call::InboxList>(&params).await?.items;
         let mut unread = self.list_unread_denials(link).await;
@@ -214,6 +215,10 @@ impl ReadArgs {
             }
             ItemRead::Sent { to, history, message, waiting, .. } => {
                 let mut text = render_sent(context, &names.with_person_name(to), history);
+                let code = history.last().and_then(|step| step.code);
+                if matches!(code, Some(Code::NotMember | Code::UnknownDevice)) {
+                    text += "A device was removed before this was answered. If it still matters, send it again.\n";
+                }
                 if let Some(waiting) = waiting {
                     let delay_cause = crate::mail::waiting::fetch_delay_cause(link, id).await;
                     text += &(crate::mail::waiting::describe_delay(

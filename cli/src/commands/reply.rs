@@ -6,10 +6,12 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::{Reference, SessionName};
+use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_ipc::call;
+use messaging_ipc::methods::conv::OneLine;
 use messaging_ipc::methods::inbox::ListItems;
-use messaging_ipc::scalars::{Count, SessionKey};
+use messaging_ipc::params::Nothing;
+use messaging_ipc::scalars::{Count, Room, SessionKey};
 use messaging_ipc::shapes::{InboxItem, InboxStage};
 use messaging_runtime::program::quoted;
 
@@ -39,8 +41,8 @@ const MAX_CHOICES: usize = 15;
 /// command waits for the answer like `messaging ask`. In a script it only sends, and to the newest message that has been read.
 ///
 /// A message that you have not read is never chosen, so mail that arrives while you type does not
-/// get the reply. To answer another message, put its id before the text, which works like --no-wait. The command never writes
-/// to a chat, so in a terminal it asks first if you have looked at a chat since, or if a newer answer is unread.
+/// get the reply. To answer another message, put its id before the text, which works like --no-wait. That also answers what an agent
+/// wrote in the chat `me`. Without an id the command never writes to a chat, so in a terminal it asks first if you have looked at a chat since, or if a newer answer is unread.
 ///
 /// Examples:
 ///   messaging read last
@@ -77,7 +79,12 @@ impl ReplyArgs {
         let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
         let key = mailbox.open(&link).await?;
         let target = match &id {
-            Some(id) => fetch_item(&link, &key, id).await?,
+            Some(id) => match fetch_item(&link, &key, id).await {
+                Err(fault) if fault.code == Code::NotFound && !context.caller().is_agent() => {
+                    return self.reply_outside_mailbox(context, &link, id, fault).await;
+                }
+                item => item?,
+            },
             None => {
                 self.refuse_id_without_text(context, &link, &key).await?;
                 match confirm_last_read(context, &link, &key, rules).await? {
@@ -116,6 +123,43 @@ impl ReplyArgs {
         })
     }
 
+    /// Replies to a message in the chat `me`. For another id, names the command that takes it, or returns `fault`.
+    async fn reply_outside_mailbox(
+        self,
+        context: &CliContext,
+        link: &DaemonLink<'_>,
+        id: &MailboxItemRef,
+        fault: CliError,
+    ) -> Result<CliOutput, CliError> {
+        let attention = link.call::<call::AgentsAttention>(&Nothing {}).await?;
+        let is_named = |other: &Ulid| match &id.0 {
+            Reference::Whole(whole) => whole == other,
+            Reference::End(end) => other.as_str().ends_with(end.as_str()),
+            Reference::Last => false,
+        };
+        if let Some(open) =
+            attention.exchanges.iter().find(|open| open.answerable && is_named(&open.id))
+        {
+            return Err(fault.with_remedy(format!(
+                "that is a request, so use `messaging answer {} TEXT`.",
+                open.id
+            )));
+        }
+
+        let Ok(id) = id.chat_message(link).await else { return Err(fault) };
+        let Ok(line) = link.call::<call::ConvLine>(&OneLine { id, copies: true }).await else {
+            return Err(fault);
+        };
+        if line.agent.is_none() || line.conversation != own_chat(link).await? {
+            let chat = link.fetch_display_names(&line).await.format_room(&line.conversation);
+            let command = format!("messaging send {} TEXT --reply {id}", quoted(&chat));
+            return Err(fault.with_remedy(format!("that is a chat message, so use `{command}`.")));
+        }
+        MessageArgs::reply_in_own_chat(id, self.text, self.file)
+            .send(context, MailOrTask::Mail)
+            .await
+    }
+
     /// Refuses a typed `reply ID`, which would send that id as a reply to another message.
     async fn refuse_id_without_text(
         &self,
@@ -150,6 +194,10 @@ impl ReplyArgs {
     }
 }
 
+async fn own_chat(link: &DaemonLink<'_>) -> Result<Room, CliError> {
+    CliRecipient::Me.resolve_room(link).await
+}
+
 /// Parses a message's id, or the end of one. The word `last` is text here.
 fn parse_id(argument: &str) -> Option<MailboxItemRef> {
     argument.parse().ok().filter(|id| !matches!(id, MailboxItemRef(Reference::Last)))
@@ -169,6 +217,7 @@ async fn confirm_last_read(
         limit: Count::clamped(u64::MAX),
         id_suffix: None,
         before: None,
+        by_writing: false,
     };
     let items = link.call::<call::InboxList>(&list_params).await?.items;
     let is_typed = context.is_typed_command() && prompt::can_ask();
@@ -209,8 +258,11 @@ async fn confirm_last_read(
             names.format_peer(&target.from)
         );
         if !context.confirm(&question).await? {
-            let next_step_hint =
-                format!("Next: `messaging send {} TEXT` writes to that chat.", quoted(&chat_name));
+            let next_step_hint = if room == own_chat(link).await? {
+                "Next: `messaging chat me --ids` shows the ids, and `messaging reply ID TEXT` answers an agent there.".to_owned()
+            } else {
+                format!("Next: `messaging send {} TEXT` writes to that chat.", quoted(&chat_name))
+            };
             return Ok(ControlFlow::Break(CliOutput::declined().with_note(next_step_hint)));
         }
     }

@@ -145,8 +145,8 @@ impl TracedPlace {
     fn read(typed: &str) -> Result<Self, PlaceError> {
         let mut folder = std::env::current_dir().with_path("open the folder", ".")?;
         // An alias of git runs at the top of the checkout, and this names the folder where it was typed.
-        if let Some(prefix) =
-            std::env::var_os("GIT_PREFIX").filter(|_| folder.join(".git").exists())
+        if let Some(prefix) = std::env::var_os("GIT_PREFIX")
+            && folder.join(".git").exists()
         {
             folder.push(prefix);
         }

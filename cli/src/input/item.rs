@@ -330,8 +330,14 @@ async fn fetch_inbox_page(
     id_suffix: Option<Str<4, 26>>,
 ) -> Result<InboxPage, CliError> {
     let limit = Count::clamped(limit);
-    let list_params =
-        ListItems { key: key.clone(), unread_only: false, limit, id_suffix, before: None };
+    let list_params = ListItems {
+        key: key.clone(),
+        unread_only: false,
+        limit,
+        id_suffix,
+        before: None,
+        by_writing: false,
+    };
     link.call::<call::InboxList>(&list_params).await
 }
 

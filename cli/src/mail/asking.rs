@@ -402,6 +402,7 @@ async fn list_inbox(
         limit: Count::clamped(u64::MAX),
         id_suffix: None,
         before: None,
+        by_writing: false,
     };
     Ok(posted.link.call::<call::InboxList>(&params).await?.items)
 }

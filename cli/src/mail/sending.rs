@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::{Reference, SessionName, Ulid};
+use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::Stage;
 use messaging_harness::caller::ProcessCallerKind;
@@ -25,7 +25,7 @@ use messaging_ipc::methods::conv::PersonSend;
 use messaging_ipc::methods::msg::{self, FileRoute, OnBehalfOf, Sent};
 use messaging_ipc::params::KeyOnly;
 use messaging_ipc::scalars::{Broadcast, List, Printable, Room, SessionKey, Str, Target};
-use messaging_ipc::shapes::{InboxItem, Part, SendResult, TaskOrMessage};
+use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage};
 use messaging_worker::WorkerRunRecord;
 use tokio::time::Instant;
 
@@ -115,26 +115,6 @@ impl MessageArgs {
     /// Creates a plain chat message from the person, with no options.
     pub(crate) fn chat_message_to(to: String, text: String) -> Self {
         Self { is_question: false, ..Self::question(to, Some(text), Vec::new(), None, None) }
-    }
-
-    /// Creates a reply to an inbox item.
-    pub(crate) fn reply(
-        item: &InboxItem,
-        text: Option<String>,
-        file: Vec<PathBuf>,
-        mailbox: SessionName,
-    ) -> Self {
-        let recipient = item
-            .from
-            .address
-            .as_ref()
-            .map_or_else(|| item.from.person.to_string(), ToString::to_string);
-        let reply_to = Some(MailboxItemRef(Reference::Whole(item.id)));
-        Self {
-            reply: reply_to,
-            is_question: false,
-            ..Self::question(recipient, text, file, None, Some(mailbox))
-        }
     }
 
     /// Makes the message ask for a reply.
@@ -524,7 +504,7 @@ impl MessageArgs {
         let head = reported_name(context, &link, &self.to, &to).await;
         let report =
             report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
-        if let Some(note) = sent.describe_not_woken() {
+        if let Some(note) = sent.describe_agents() {
             return Ok(report.with_note(note));
         }
         Ok(match stranger_email(&link, &sent.conversation).await {

@@ -234,7 +234,7 @@ pub async fn send(
                 client_id: Printable::parse(key).ok(),
             };
             let sent = client.call::<call::PersonSend>(&send).await?;
-            Ok(sent.describe_not_woken().unwrap_or_default())
+            Ok(sent.describe_agents().unwrap_or_default())
         }
         MessageDestination::Agent { address, reply_to, task } => {
             let plain_send = build_send(address, key).await?;

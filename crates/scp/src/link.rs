@@ -247,6 +247,7 @@ pub(crate) async fn catch_up(broker: &ScpBroker, row: &ScpParticipant) -> ScpRes
             limit: Count::clamped(200),
             id_suffix: None,
             before,
+            by_writing: false,
         };
         let page = broker.call::<ipc::InboxList>(&list_params).await?;
         let is_last = !page.more || page.items.is_empty();

@@ -298,6 +298,7 @@ impl TauDaemonBridge<'_> {
             limit: Count::clamped(50),
             id_suffix: None,
             before: None,
+            by_writing: false,
         };
         let mut unprocessed_items = Vec::new();
         let age_cutoff = wall().minus(mail::KEPT_MS);

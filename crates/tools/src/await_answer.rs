@@ -220,6 +220,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             limit: Count::clamped(ITEMS_SEARCHED),
             id_suffix: None,
             before: None,
+            by_writing: false,
         };
         Ok(self.call_daemon::<InboxList>(&params).await?.items)
     }

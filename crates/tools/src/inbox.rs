@@ -54,6 +54,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
                 key: session.key.clone(),
                 unread_only: args.unread,
                 limit: Count::clamped(if from.is_some() { 200 } else { args.limit.value() }),
+                by_writing: false,
                 id_suffix: None,
                 before: before.clone(),
             };

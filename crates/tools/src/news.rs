@@ -183,6 +183,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             limit: Count::clamped(1),
             id_suffix: None,
             before: None,
+            by_writing: false,
         };
         // On failure, return the result without news.
         let mut unread = self.call_daemon::<InboxList>(&params).await.ok()?.unread;

@@ -185,6 +185,7 @@ impl<L: AgentLink, R: Random + Send> AgentTools<L, R> {
             limit: Count::clamped(limit),
             id_suffix: None,
             before,
+            by_writing: false,
         };
         let page = self.call_daemon::<InboxList>(&params).await?;
         Ok((page.items, page.more))

@@ -647,7 +647,15 @@ navigator.serviceWorker?.startMessages()
 setInterval(() => {
   // A message also comes into view when a dialog or the keyboard goes away.
   look()
-  seen.report((read) => call("act", { action: { read }, key: crypto.randomUUID() }))
+  seen.report(async (read) => {
+    try {
+      await call("act", { action: { read }, key: crypto.randomUUID() })
+      return true
+    } catch (error) {
+      if (error instanceof Refused) return false
+      throw error
+    }
+  })
 }, REPORT_MS)
 route()
 openTapped()

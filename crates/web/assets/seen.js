@@ -29,14 +29,16 @@ export function look(messages, view) {
 /**
  * Reports the marks of the messages that have been seen whole. After a failure, the next call reports them again.
  *
- * @param {(marks: unknown[]) => Promise<unknown>} send
+ * @param {(marks: unknown[]) => Promise<boolean>} send returns false if the marks were refused
  */
 export async function report(send) {
   const due = [...progress].filter(([, seen]) => seen.start && seen.end && !seen.isReported)
   if (!due.length) return
   for (const [, seen] of due) seen.isReported = true
+  const marks = due.map(([mark]) => JSON.parse(mark))
   try {
-    await send(due.map(([mark]) => JSON.parse(mark)))
+    // One message that has been withdrawn or deleted since makes the daemon refuse them all.
+    if (!(await send(marks)) && marks.length > 1) for (const mark of marks) await send([mark])
   } catch {
     for (const [, seen] of due) seen.isReported = false
   }

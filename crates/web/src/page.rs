@@ -109,6 +109,8 @@ pub enum WebAction {
     Decline(Ulid),
     /// Writes to a chat.
     Chat(Room),
+    /// Replies to a message in a chat.
+    ChatReply(Room, Ulid),
     /// Writes to an agent, in reply to a message or not.
     Write(SessionAddress, Option<Ulid>),
     /// Gives an agent a task.
@@ -198,6 +200,9 @@ impl WebActionRequest {
         let user_action = match action {
             WebAction::Chat(room) => {
                 return send(MessageDestination::Room { room, thread: None }).await;
+            }
+            WebAction::ChatReply(room, message) => {
+                return send(MessageDestination::Room { room, thread: Some(message) }).await;
             }
             WebAction::Write(to, reply_to) => {
                 return send(agent_destination(to, reply_to, None)).await;

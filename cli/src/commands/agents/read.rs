@@ -12,10 +12,13 @@ use messaging_actions::action::list_outcomes;
 use messaging_actions::calls::dismiss_outcomes;
 use messaging_actions::content::show_approved_as_delivered;
 use messaging_actions::exchange::in_order_of_writing;
+use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::time::Ms;
 use messaging_ipc::call;
+use messaging_ipc::methods::exchange::{ExchangeStep, OpenExchange};
 use messaging_ipc::methods::people::{AgentRead, ListAgents, ReadAgent};
+use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Conversation, Count, Target};
 use messaging_ipc::shapes::{ConvEntry, EntryCursor};
 use messaging_runtime::program::quoted;
@@ -119,10 +122,10 @@ impl AgentsReadArgs {
             }
             AgentRead::Entries { entries, more, .. } => {
                 // A program takes its next cursor from the first entry.
-                let shown = if context.globals.json {
-                    entries.clone()
-                } else {
+                let shown = if context.prints_for_person() {
                     in_order_of_writing(entries)
+                } else {
+                    entries.clone()
                 };
                 let full_entries = transcript::fetch_full_entries(context, &link, &shown).await?;
                 if context.prints_for_person() {
@@ -230,6 +233,16 @@ pub(in crate::commands) async fn with_mail_of(
         chat.text = format!("Chat:\n{}\n", chat.text);
     }
     chat.text.extend(sections.into_iter().map(|(_, text)| text));
+
+    let exchanges = link.call::<call::AgentsAttention>(&Nothing {}).await?.exchanges;
+    let is_left_out = |open: &&OpenExchange| {
+        open.peer.person == *person && open.next_step() == Some(ExchangeStep::Allow)
+    };
+    let count = exchanges.iter().filter(is_left_out).count();
+    if count > 0 {
+        let requests = count_with_noun(count as u64, "request");
+        chat.text += &format!("Not shown: {requests} for you, in `messaging request list`.\n");
+    }
     Ok(chat)
 }
 

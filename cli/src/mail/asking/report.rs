@@ -200,7 +200,7 @@ pub(super) async fn build_outcome_report(
                 }
                 (_, Some(code @ (Code::NotMember | Code::UnknownDevice))) => {
                     note =
-                        Some("Next: `messaging contact list` shows whom you can ask.".to_owned());
+                        Some("Next: ask again, to reach their other or new devices. `messaging contact list` shows whom you can ask.".to_owned());
                     format!(
                         "ended: {recipient} cannot answer, because a device left or was removed: {code}\n"
                     )

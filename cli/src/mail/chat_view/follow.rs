@@ -406,7 +406,7 @@ impl ChatFollower {
                 link.call::<call::PersonSend>(&line).await
             }
         };
-        let fault = match send_result.map(|sent| sent.describe_not_woken()) {
+        let fault = match send_result.map(|sent| sent.describe_agents()) {
             Ok(None) => return Ok(()),
             Ok(Some(note)) => return stage.show_note(&note),
             Err(fault) => fault,

@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_ipc::call;
 use messaging_ipc::methods::inbox::GetItem;
 use messaging_ipc::scalars::SessionKey;
@@ -15,6 +15,37 @@ use crate::error::CliError;
 use crate::input::item::MailboxItemRef;
 use crate::mail::mailbox::CliMailbox;
 use crate::terminal::render::CliOutput;
+
+impl MessageArgs {
+    /// Creates a reply to an inbox item.
+    pub(crate) fn reply(
+        item: &InboxItem,
+        text: Option<String>,
+        file: Vec<PathBuf>,
+        mailbox: SessionName,
+    ) -> Self {
+        let recipient = item
+            .from
+            .address
+            .as_ref()
+            .map_or_else(|| item.from.person.to_string(), ToString::to_string);
+        let reply_to = Some(MailboxItemRef(Reference::Whole(item.id)));
+        Self {
+            reply: reply_to,
+            is_question: false,
+            ..Self::question(recipient, text, file, None, Some(mailbox))
+        }
+    }
+
+    /// Builds the reply to a message in the chat `me`.
+    pub(crate) fn reply_in_own_chat(id: Ulid, text: Option<String>, file: Vec<PathBuf>) -> Self {
+        Self {
+            reply: Some(MailboxItemRef(Reference::Whole(id))),
+            is_question: false,
+            ..Self::question("me".to_owned(), text, file, None, None)
+        }
+    }
+}
 
 /// Replies to one message in a mailbox.
 pub(crate) async fn reply_by_id(

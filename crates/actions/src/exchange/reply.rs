@@ -127,7 +127,25 @@ impl DeviceOverview {
     }
 }
 
-/// Whether a text has a question mark, in any script.
+/// Whether a text has a question mark, in any script. One inside a web address does not count.
 fn has_question_mark(text: &str) -> bool {
-    text.contains(['?', '？', '؟'])
+    const MARKS: [char; 3] = ['?', '？', '؟'];
+    let asks = |word: &str| {
+        if word.contains("://") { word.ends_with(MARKS) } else { word.contains(MARKS) }
+    };
+    text.split_whitespace().any(asks)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn question_mark_counts_except_inside_a_web_address() {
+        for (text, asks) in [
+            ("Why? Tell me", true),
+            ("see https://x.example/?a=1", false),
+            ("Is it https://x.example?", true),
+        ] {
+            assert_eq!(super::has_question_mark(text), asks, "{text}");
+        }
+    }
 }

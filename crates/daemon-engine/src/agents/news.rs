@@ -281,7 +281,8 @@ fn entry_from_row(
             Ok(Some(NewsEntry::Reviewed { id: held.id, to: held.summary.to, outcome, text }))
         }
         NewsRowKind::Files => {
-            Ok(engine.kept_files.has_arrived(&row.id).then_some(NewsEntry::Files { id: row.id }))
+            let outcome = engine.kept_files.outcome(&row.id, cx.wall());
+            Ok(outcome.map(|arrived| NewsEntry::Files { id: row.id, arrived }))
         }
         NewsRowKind::Line => {
             let Some((line, room)) = load_line_and_room(view, row)? else { return Ok(None) };

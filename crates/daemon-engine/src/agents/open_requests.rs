@@ -13,7 +13,7 @@ use crate::turn::ctx::TurnContext;
 
 /// Makes the requests among `unanswered` news again, each task with all its messages.
 pub(super) fn show_again(
-    engine: &DaemonEngine,
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
     unanswered: &[InboxRow],
@@ -38,6 +38,7 @@ pub(super) fn show_again(
                 && engine.rules(cx).rights_of(item, session)? == ItemRights::UNCHANGED
             {
                 inbox::apply(cx.tx, &item.id, ItemEvent::Reopened)?;
+                engine.waiters.wake_only_once(session.id, cx.mono());
             }
         }
     }

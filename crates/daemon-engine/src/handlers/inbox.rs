@@ -23,7 +23,7 @@ use crate::store::sessions::SessionRow;
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
-/// Returns one page of the inbox, newest first: by the time of writing in a person's mailbox, and else by arrival.
+/// Returns one page of the inbox, newest first.
 pub(super) fn list(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -38,7 +38,7 @@ pub(super) fn list(
         Some(suffix) => {
             inbox::with_id_suffix(cx.tx, session, &suffix.as_str().to_ascii_uppercase(), limit + 1)?
         }
-        None if call.session()?.is_cli() => {
+        None if params.by_writing => {
             inbox::page_by_writing(cx.tx, session, params.unread_only, before_cursor, limit + 1)?
         }
         None => inbox::page(cx.tx, session, params.unread_only, before_cursor, limit + 1)?,
@@ -117,7 +117,7 @@ pub(super) fn ack(
         if receipts::advance_item_stage(engine, cx, session, &row, stage)? {
             acked_items.push(row.id);
             if stage == ReceiptStage::Read {
-                closing::close_own_copies(engine, cx, &row)?;
+                closing::on_item_read(engine, cx, &row)?;
             }
         }
     }

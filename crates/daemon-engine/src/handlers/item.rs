@@ -32,7 +32,7 @@ pub(super) fn read(
         let permit = access::decide(&engine.rules(cx), cx, ReadingItem(&row))??;
         let message = inbox::message(cx.tx, &permit)?;
         if receipts::advance_item_stage(engine, cx, session, &row, ReceiptStage::Read)? {
-            closing::close_own_copies(engine, cx, &row)?;
+            closing::on_item_read(engine, cx, &row)?;
         }
 
         return Ok(HandlerResponse::Now(ItemRead::Received {

@@ -55,19 +55,29 @@ pub(super) fn send(
         return Ok(HandlerResponse::Now(first));
     }
     let answered = AgentsNote::answered_by(engine, cx, &draft, params.thread)?;
+    let not_answered = to_agent::message_above(engine, cx, &draft)?;
     let id = cx.ulid();
     let row = chats::write(engine, cx, id, &draft)?;
     let own_dm_room = engine.own_device_and_person().map(|(_, person)| Room::Dm(person));
     if own_dm_room.as_ref() == Some(&params.conversation) {
         causal_budget::reset_for_all_agents(cx)?;
     }
-    if let Some(note) = answered {
-        note.send_reply(engine, cx, call, &row)?;
-    }
+    let passed_to = match answered {
+        Some(note) => note.send_reply(engine, cx, call, &row)?,
+        None => None,
+    };
 
     let not_woken = to_agent::addressed_in_channel(engine, cx, &draft, params.thread)?;
     let conversation = params.conversation.clone();
-    let result = LineSent { id: row.id, conversation, seq: row.seq, at: row.at, not_woken };
+    let result = LineSent {
+        id: row.id,
+        conversation,
+        seq: row.seq,
+        at: row.at,
+        not_woken,
+        passed_to,
+        not_answered,
+    };
     idempotent_call.store_result(cx, &result)?;
     Ok(HandlerResponse::Now(result))
 }

@@ -21,6 +21,7 @@ use crate::clients::views::{message_text, readable_content, readable_with_chain,
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::judging;
+use crate::people::chats::closing::CopiedMessage;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::PersonsAnswer;
 use crate::people::consent::{answers, views};
@@ -187,7 +188,19 @@ pub(super) fn answer(
     }
 
     let choice = PersonsAnswer { answer, approved: approval_kind };
+    let mut denied_copies = Vec::new();
+    // A delivered question is denied by a reply, which closes its copies as an answer does.
+    if let AnsweredRequest::Asks { rows, .. } = &request
+        && !choice.is_yes()
+    {
+        for row in rows {
+            denied_copies.extend(CopiedMessage::of_request(cx.tx, row));
+        }
+    }
     let mut result = answers::apply_answer(engine, cx, &request, choice)?;
+    for message in denied_copies {
+        message.close_elsewhere(engine, cx)?;
+    }
     if let AnsweredRequest::Asks { items, rows, .. } = &request {
         for row in rows {
             if row.is_restored_send() && !choice.is_yes() {

@@ -270,7 +270,7 @@ fn receive_mail(
     cx: &mut TurnContext<'_, '_>,
     incoming: &IncomingMail<'_>,
 ) -> Result<StorePayloadResult, StoreError> {
-    if from_person::was_read_elsewhere(cx, incoming)? {
+    if from_person::was_closed_elsewhere(cx, incoming)? {
         let receipt = Receipt::of(incoming.envelope.id, ReceiptStage::Read);
         return receipts::send(engine, cx, &incoming.envelope.from.device, &receipt).map(Ok);
     }

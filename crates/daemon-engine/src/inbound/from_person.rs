@@ -6,7 +6,6 @@ use messaging_core::envelope::Envelope;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::receipt::{Receipt, ReceiptStage};
 use messaging_core::stage::Stage;
-use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
 use serde_json::Value;
 
@@ -115,10 +114,12 @@ pub(super) fn on_closing_signal(
     if !rules.is_own(&from.person) && !rules.is_blocked(&from.person)? {
         return close_copy(engine, cx, &from.person, id);
     }
+    if !rules.is_own_device(&from.device) {
+        return Ok(Err(Code::Refused));
+    }
 
     // The person's own device knows only the id that all copies share.
-    let sender = payload["conv"]["from"].as_str().and_then(|name| PersonId::parse(name).ok());
-    let Some(sender) = sender.filter(|_| rules.is_own_device(&from.device)) else {
+    let Some(Ok(sender)) = payload["conv"]["from"].as_str().map(PersonId::parse) else {
         return Ok(Err(Code::Refused));
     };
     match mail_copies::find_open_copy(cx.tx, &sender, id)? {
@@ -127,16 +128,16 @@ pub(super) fn on_closing_signal(
     }
 }
 
-/// Whether mail is a note that the person had read on another device before this copy came.
-pub(super) fn was_read_elsewhere(
+/// Whether the person had dealt with a message on another device before this copy came.
+pub(super) fn was_closed_elsewhere(
     cx: &TurnContext<'_, '_>,
     mail: &IncomingMail<'_>,
 ) -> Result<bool, StoreError> {
-    let is_note = mail.to.as_str() == mailbox::NAME
-        && mail.reply_to().is_none()
-        && mail.raw["message"]["metadata"][REPLY_EXTENSION]["required"].is_null();
+    let may_be_copy = mail.to.as_str() == mailbox::NAME && mail.reply_to().is_none();
     match Ulid::parse(mail.payload.message.message_id.as_str()) {
-        Ok(id) if is_note => Ok(tombstones::get(cx.tx, &id, &mail.envelope.from.person)?.is_some()),
+        Ok(id) if may_be_copy => {
+            Ok(tombstones::get(cx.tx, &id, &mail.envelope.from.person)?.is_some())
+        }
         _ => Ok(false),
     }
 }

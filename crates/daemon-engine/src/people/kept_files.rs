@@ -72,11 +72,11 @@ impl KeptFileState {
         })
     }
 
-    /// Whether a message has files, and none of them is still to be downloaded.
-    pub(crate) fn has_arrived(&self, message: &Ulid) -> bool {
-        self.references.of(message).next().is_some()
-            && (self.references.of(message))
-                .all(|named| self.contains(named.file.id) || !self.downloads.contains(&named.file))
+    /// Returns whether a message's files have arrived, or `None` while that is open.
+    pub(crate) fn outcome(&self, message: &Ulid, now: Ms) -> Option<bool> {
+        let is_decided =
+            self.references.of(message).next().is_some() && !self.is_arriving(message, now);
+        is_decided.then(|| self.references.of(message).all(|named| self.contains(named.file.id)))
     }
 
     /// Lists the files of a message that are not kept.
@@ -142,6 +142,10 @@ pub(crate) fn on_file_kept(
     file: (FileId, u64),
 ) -> Result<(), StoreError> {
     state.add(vec![file]);
+    recheck_waiting_agents(cx)
+}
+
+fn recheck_waiting_agents(cx: &mut TurnContext<'_, '_>) -> Result<(), StoreError> {
     for session in news::sessions_awaiting_files(cx.tx)? {
         cx.mark_session_changed(session);
     }
@@ -214,11 +218,12 @@ fn choose_downloads(
 }
 
 /// Tells the person of each message with a file that will expire before this device has kept it,
-/// because it has no room or has failed for a day.
+/// because it has no room or has failed for a day. An agent that waits for it then stops waiting.
 pub(crate) fn alert_of_unkept(
     engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
 ) -> Result<(), StoreError> {
+    recheck_waiting_agents(cx)?;
     let state = &engine.kept_files;
     // The person has chosen to keep none.
     if engine.config.keep_file_bytes == 0 {

@@ -36,7 +36,7 @@ pub(crate) use pages::{
 pub(crate) use reading::{ReadScope, advance_cursor, earliest_unread, mark_read};
 pub(crate) use reindexing::reindex_next_batch;
 pub(crate) use search::{ChatScanBudget, ChatSearchTerms, find};
-pub(crate) use times::{newest_time_before, set_time};
+pub(crate) use times::{newest, newest_time_before, set_time};
 pub(crate) use unread_counts::{
     count_all_unread, count_unread, forget_unread_counts, save_unread_counts,
 };

@@ -26,7 +26,7 @@ pub(crate) enum NewsRowKind {
     Reviewed,
     /// A chat message in a channel.
     Line,
-    /// A message or a task whose files the session waits for. It is news once they are on this device.
+    /// A message or a task whose files the session waits for. It is news once they have arrived or failed to.
     Files,
 }
 

@@ -45,11 +45,13 @@ fn reply_from_any_device_reaches_and_wakes_the_agent_once() {
         let waiter = fixture.begin(0, CONN, "news.wait", json!({"key": shop.key}));
         let note = json!({"conversation": "dm:alice", "text": "Buy milk."});
         let note = fixture.call(at, PERSON, "person.send", note).unwrap();
+        assert_eq!((&note["notAnswered"], &note["passedTo"]), (&question, &Value::Null));
         reply(&mut fixture, at, &note["id"]).unwrap();
         assert!(fixture.answer(0, &waiter).is_none(), "a note to oneself is for no agent");
 
         let first = reply(&mut fixture, at, &question).unwrap();
         assert_eq!(reply(&mut fixture, at, &question), Ok(first.clone()), "a repeated call");
+        assert_eq!(first["passedTo"], "shop");
         assert!(fixture.answer(0, &waiter).is_some_and(|woken| woken.is_ok()));
         let texts = fixture.texts(&shop);
         assert!(texts.len() == 1 && texts[0].contains(QUESTION) && texts[0].ends_with("No."));
@@ -61,7 +63,7 @@ fn reply_from_any_device_reaches_and_wakes_the_agent_once() {
 }
 
 #[test]
-fn reply_to_an_agent_that_has_ended_is_refused() {
+fn reply_to_an_agent_that_has_ended_is_refused_although_another_has_its_name() {
     let (mut fixture, shop) = team();
     let question = write(&mut fixture, &shop, "alice");
     fixture.ask(&shop, "session.unregister", json!({})).unwrap();
@@ -69,6 +71,9 @@ fn reply_to_an_agent_that_has_ended_is_refused() {
     connect_person(&mut fixture, 0);
 
     assert_eq!(reply(&mut fixture, 0, &question).unwrap_err(), "unknown_session");
+    let namesake = fixture.session(0, "shop", json!({"folder": "/another/shop"}));
+    assert_eq!(reply(&mut fixture, 0, &question).unwrap_err(), "unknown_session");
+    assert!(fixture.texts(&namesake).is_empty());
     assert_eq!(fixture.count(0, "SELECT count(*) FROM lines WHERE text = 'No.'"), 0);
 }
 
@@ -77,6 +82,7 @@ fn channel_message_names_the_agents_that_it_does_not_wake() {
     let (mut fixture, _) = team();
     for (at, text, expected) in [
         (0, "@shop deploy it", json!(["me/shop"])),
+        (0, "@alice/shop deploy it", json!(["me/shop"])),
         (2, "Ask @Shop.", json!(["alice/shop"])),
         (2, "@alice/shop deploy it", json!(["alice/shop"])),
         (2, "@alice look at the shop, and at `@shop`", Value::Null),

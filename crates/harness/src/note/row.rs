@@ -61,8 +61,14 @@ pub(super) fn build_row(entry: &NewsEntry, rng: &mut (impl Random + ?Sized)) -> 
                 format!("- your message {id} to {to}: {}", outcome.describe(text.as_ref(), rng));
             HookNoteRow { class: None, pointer, full: None, is_whole: false }
         }
-        NewsEntry::Files { id } => {
-            let pointer = format!("- the files of {id} have arrived: read or save it again.");
+        NewsEntry::Files { id, arrived } => {
+            let pointer = if *arrived {
+                format!("- the files of {id} have arrived: read or save it again.")
+            } else {
+                format!(
+                    "- the files of {id} have not come: try to save them once more, and else ask their sender."
+                )
+            };
             HookNoteRow { class: None, pointer, full: None, is_whole: false }
         }
         NewsEntry::Line { line, consent } => chat_message_row(line, *consent, rng),

@@ -47,7 +47,8 @@ pub(super) fn summary_line(entry: &NewsEntry) -> String {
             };
             return format!("A message to {to} {outcome}");
         }
-        NewsEntry::Files { .. } => return "A file has arrived".to_owned(),
+        NewsEntry::Files { arrived: true, .. } => return "A file has arrived".to_owned(),
+        NewsEntry::Files { .. } => return "A file has not come".to_owned(),
         NewsEntry::Undelivered { to, code, .. } => {
             return format!("A message to {to} {}: {code}", super::row::describe_failure(*code));
         }

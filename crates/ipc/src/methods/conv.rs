@@ -372,12 +372,26 @@ pub struct LineSent {
     /// The agents that a channel's message mentions or answers, such as `me/shop`. A channel wakes none of them.
     #[serde(rename = "notWoken", default, skip_serializing_if = "Vec::is_empty")]
     pub not_woken: Vec<String>,
+    /// The agent whose message in the chat `me` it replies to. That agent gets it as mail too.
+    #[serde(rename = "passedTo", skip_serializing_if = "Option::is_none")]
+    pub passed_to: Option<messaging_core::ids::SessionName>,
+    /// An agent's message in the chat `me` that it follows without replying to it. That agent does not see it.
+    #[serde(rename = "notAnswered", skip_serializing_if = "Option::is_none")]
+    pub not_answered: Option<Ulid>,
 }
 
 impl LineSent {
-    /// Tells the person how to reach an agent that their message did not wake.
+    /// Tells the person which agent gets their message, or how to reach one that does not.
     #[must_use]
-    pub fn describe_not_woken(&self) -> Option<String> {
+    pub fn describe_agents(&self) -> Option<String> {
+        if let Some(agent) = &self.passed_to {
+            return Some(format!("The agent {agent} gets your reply."));
+        }
+        if let Some(id) = &self.not_answered {
+            return Some(format!(
+                "No agent sees this. To answer the one that wrote last, reply to its message: `messaging reply {id} TEXT`."
+            ));
+        }
         let first = self.not_woken.first()?;
         let agents = self.not_woken.join(" or ");
         Some(format!(

@@ -30,6 +30,9 @@ pub struct ListItems {
     /// of this implementation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub id_suffix: Option<Str<4, 26>>,
+    /// Orders the items by when they were written, instead of by their arrival. An extension of this implementation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub by_writing: bool,
     /// Lists only items older than this entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub before: Option<EntryCursor>,

@@ -243,10 +243,12 @@ pub enum NewsEntry {
         #[serde(skip_serializing_if = "Option::is_none")]
         text: Option<messaging_core::peer_text::PeerText>,
     },
-    /// The files that the session waited for with `file.await` are on this device.
+    /// The session's wait for files, which it began with `file.await`, is over.
     Files {
         /// Their message or task.
         id: Ulid,
+        /// Whether they are on this device. If not, a day has passed, or there is no room for them.
+        arrived: bool,
     },
     /// A chat message in one of the channels that the session registered for.
     Line {
@@ -264,7 +266,9 @@ impl NewsEntry {
         match self {
             Self::Item { item, .. } => item.id,
             Self::Task { task, .. } => task.id,
-            Self::Undelivered { id, .. } | Self::Reviewed { id, .. } | Self::Files { id } => *id,
+            Self::Undelivered { id, .. } | Self::Reviewed { id, .. } | Self::Files { id, .. } => {
+                *id
+            }
             Self::Line { line, .. } => line.id,
         }
     }

@@ -5,7 +5,7 @@ import pytest
 from support.agents import can_wake, interrupt, is_idle
 from support.approvals import in_window, kinds, touch
 from support.desk import PERMISSIVE, Desk
-from support.harnesses import HARNESSES, Codex, Pi
+from support.harnesses import HARNESSES, ClaudeCode, Codex, Pi
 from support.lab import until
 
 
@@ -54,3 +54,24 @@ def test_an_agent_is_idle_after_esc_at_a_permission_prompt(lab, kind):
 @pytest.mark.long
 def test_codex_without_its_server_is_idle_after_esc_in_a_command(lab):
     stop_and_check(Desk(lab, Codex, flags=[*PERMISSIVE[Codex], "--no-daemon"]), "Escape", "command")
+
+
+@pytest.mark.long
+@kinds(ClaudeCode, Codex)
+def test_a_question_wakes_each_new_conversation_once(lab, kind):
+    desk = Desk(lab, kind)
+    for number in range(3):
+        assert can_wake(lab.bob), desk.window.screen
+        lab.bob.cli("ask", "me/mcp", f"question-{number}", "--no-wait")
+        assert f"question-{number}" in desk.agent.model.next().new
+        interrupt(desk.agent, desk.window, desk.bob)
+        desk.window.keys("C-u")
+        desk.window.type("/clear")
+        if kind is Codex:  # Its new conversation starts with its first prompt.
+            assert not desk.agent.model.maybe(2)
+            desk.window.type("Go on.")
+
+        turn = desk.agent.model.next()
+        assert f"question-{number}" in turn.new
+        desk.finish(desk.agent.use(turn, "send", to="me/cli", text="8080", replyTo="last"))
+        assert not desk.agent.model.maybe(7)

@@ -151,7 +151,8 @@ impl ReviewSim {
     }
 
     fn inbox(&mut self, device: usize) -> Vec<Value> {
-        let page = json!({"key": MAILBOX_KEY, "unreadOnly": false, "limit": 100});
+        let page =
+            json!({"key": MAILBOX_KEY, "unreadOnly": false, "limit": 100, "byWriting": true});
         serde_json::from_value(self.team.must(device, "inbox.list", page)["items"].take())
             .unwrap_or_default()
     }

@@ -5,6 +5,7 @@ use messaging_actions::content::{
     self, ConversationRef, DisplayedBody, LoadedContent, MessageBodyCache, PAGE,
 };
 use messaging_actions::detail::ItemDetail;
+use messaging_actions::exchange::{MessageRole, reply_heading};
 use messaging_actions::overview::{DeviceOverview, MAILBOX};
 use messaging_client::{Client, ClientError};
 use messaging_core::code::Code;
@@ -130,10 +131,8 @@ fn conversation_view(
                 previous_source = line.copied_from.as_ref();
             }
             detail.more = *more;
-            if matches!(room, Room::Dm(_)) && detail.messages.iter().any(|card| card.open.is_some())
-            {
-                let title =
-                    "Agents do not see what you write here. To answer one, tap its message.";
+            if detail.messages.iter().any(|card| !card.buttons.is_empty()) {
+                let title = "To answer an agent, tap Reply on its message. Agents do not see what you write below.";
                 detail.head = Some(WebCard { title: title.to_owned(), ..WebCard::default() });
             }
             detail.sends.push(WebButton::new(
@@ -207,14 +206,21 @@ fn chat_line_card(
     previous_source: Option<&CopySource>,
 ) -> WebCard {
     let mut card = chat::message_card(&overview.names, line, previous_source);
-    let is_author = |entry: &&DirectoryEntry| {
-        Some(&entry.agent) == line.agent.as_ref() && entry.address.person() == line.person.as_str()
-    };
-    card.open = overview
-        .directory
-        .iter()
-        .find(is_author)
-        .map(|entry| WebDetailTarget::Agent(entry.address.clone()));
+    if let Some(agent) = &line.agent
+        && matches!(&line.conversation, Room::Dm(person) if overview.is_me(person))
+    {
+        let action = WebAction::ChatReply(line.conversation.clone(), line.id);
+        let heading = reply_heading(MessageRole::Note, agent.as_str(), line.text.as_untrusted());
+        let button = WebButton::new("Reply", action, WebColorTone::Good).with_confirmation(heading);
+        card.buttons.push(WebButton { input: Some("Your reply"), ..button });
+    } else {
+        let is_author = |entry: &&DirectoryEntry| {
+            Some(&entry.agent) == line.agent.as_ref()
+                && entry.address.person() == line.person.as_str()
+        };
+        let author = overview.directory.iter().find(is_author);
+        card.open = author.map(|entry| WebDetailTarget::Agent(entry.address.clone()));
+    }
     item::add_body(&mut card, "", &DisplayedBody::of_chat_files(line));
     card
 }

@@ -211,6 +211,7 @@ impl OfferServer<'_> {
             limit: Count::clamped(u64::MAX),
             id_suffix: None,
             before: None,
+            by_writing: false,
         };
         let mut items = self.client.call::<call::InboxList>(&list_params).await?.items;
         items.sort_by_key(|item| (item.at, item.sent_at));

@@ -42,6 +42,8 @@ pub(crate) struct NewsWaiters {
     uncharged: Vec<(SessionId, bool)>,
     /// The live sessions whose latest waiter starts peer turns, also between two of its calls.
     with_peer_turns: BTreeSet<SessionId>,
+    /// Until when each session's new waiter is not woken, because the last conversation's waiter has been.
+    wake_pauses: BTreeMap<SessionId, Mono>,
 }
 
 #[derive(Debug)]
@@ -52,6 +54,8 @@ struct NewsWaiter {
     reach: WakingSenders,
     /// When an exhausted budget next allows a wake, or the window may have something to show.
     retry: Option<Mono>,
+    /// Whether it was there before its session's entry in `wake_pauses`.
+    ignores_pause: bool,
 }
 
 /// The senders whose mail would wake a session now.
@@ -70,12 +74,22 @@ impl Default for NewsWaiters {
             waking: BTreeMap::new(),
             uncharged: Vec::new(),
             with_peer_turns: BTreeSet::new(),
+            wake_pauses: BTreeMap::new(),
             budget: Windows::new(WAKES, WITHIN_MS),
         }
     }
 }
 
 impl NewsWaiters {
+    /// Lets only the session's present waiter wake it, until that turn has begun. After `/clear`, the harness starts
+    /// another waiter, whose wake for the same requests would start an empty turn.
+    pub(crate) fn wake_only_once(&mut self, session: SessionId, now: Mono) {
+        if let Some(waiter) = self.by_session.get_mut(&session) {
+            waiter.ignores_pause = true;
+            self.wake_pauses.insert(session, now.plus(WAKING_MS));
+        }
+    }
+
     /// Registers a call as the session's waiter, and ends the previous waiter.
     pub(crate) fn add(
         &mut self,
@@ -91,6 +105,7 @@ impl NewsWaiters {
             abilities,
             reach: WakingSenders::default(),
             retry: None,
+            ignores_pause: false,
         };
         self.dismiss(cx, session);
         self.by_session.insert(session, waiter);
@@ -241,12 +256,26 @@ pub(crate) fn run_due(
             engine.presence.mark_changed();
         }
     }
+    for (session, until) in engine.waiters.wake_pauses.clone() {
+        if until <= now
+            || sessions::get(cx.tx, session)?.is_none_or(|row| row.state == Activity::Busy)
+        {
+            engine.waiters.wake_pauses.remove(&session);
+        }
+    }
     let due_sessions = engine.waiters.by_session.iter().filter(|(session, waiter)| {
         changed_sessions.contains(session) || waiter.retry.is_some_and(|at| at <= now)
     });
     for session in due_sessions.map(|(session, _)| *session).collect::<Vec<_>>() {
         if engine.waiters.refresh_waking_senders(session, now) {
             engine.presence.mark_changed();
+        }
+        if let Some(&until) = engine.waiters.wake_pauses.get(&session)
+            && let Some(waiter) = engine.waiters.by_session.get_mut(&session)
+            && !waiter.ignores_pause
+        {
+            waiter.retry = Some(until);
+            continue;
         }
         let Some(outcome) = waiter_response(engine, cx, session)? else {
             answer_for_window(engine, cx, session)?;

@@ -132,7 +132,7 @@ pub(in crate::handlers) fn send_reply(
     // The agent did not write this reply, so it is not notified of a rejection.
     news::forget_sent(cx.tx, &sent_row)?;
     if session.is_cli() || kind == ReplyKind::Person {
-        super::to_person::renew_if_for_person(engine, cx, &sent_row)?;
+        super::to_person::record_persons_mail(engine, cx, &sent_row)?;
     }
     if is_answer {
         super::ask_judge(engine, cx, &draft, &sent_row, &full_address)?;

@@ -328,7 +328,7 @@ impl<'a> MailCall<'a> {
             inbox::apply(cx.tx, &row.id, ItemEvent::Typed(place))?;
         }
         if session.is_cli() {
-            to_person::renew_if_for_person(engine, cx, row)?;
+            to_person::record_persons_mail(engine, cx, row)?;
         }
 
         let expects_reply = has_extension(params, REPLY_EXTENSION)

@@ -10,6 +10,7 @@ use super::draft::MailDraft;
 use crate::agents::addresses;
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
+use crate::people::chats::closing::CopiedMessage;
 use crate::realm::EnvelopeRecipient;
 use crate::store::sent::SentRow;
 use crate::store::{inbox, mail_copies, renewals};
@@ -70,9 +71,10 @@ pub(super) fn send_copies(
     Ok(copies)
 }
 
-/// Marks for renewal what a person writes to another person's mailbox, or in answer to their agent's question.
-pub(super) fn renew_if_for_person(
-    engine: &DaemonEngine,
+/// Marks for renewal what a person writes to another person's mailbox, or in answer to their agent's question. An answer
+/// also closes that question on the person's other devices.
+pub(super) fn record_persons_mail(
+    engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     mail: &SentRow,
 ) -> Result<(), StoreError> {
@@ -84,10 +86,13 @@ pub(super) fn renew_if_for_person(
         Some(id) => inbox::by_id(cx.tx, id)?,
         None => None,
     };
-    let is_answer = answered
-        .is_some_and(|item| item.require_reply.is_some() && item.from_device == mail.to_device);
-    if is_answer || mail.to_agent.as_ref().is_some_and(|to| to.as_str() == mailbox::NAME) {
+    let question =
+        answered.filter(|item| item.require_reply.is_some() && item.from_device == mail.to_device);
+    if question.is_some() || mail.to_agent.as_ref().is_some_and(|to| to.as_str() == mailbox::NAME) {
         renewals::add(cx.tx, &mail.id)?;
+    }
+    if let Some(question) = question.as_ref().and_then(CopiedMessage::of_item) {
+        question.close_elsewhere(engine, cx)?;
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use messaging_ipc::shapes::Part;
 use messaging_store::StoreError;
 
 use crate::agents::addresses;
+use crate::clients::lineage;
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::handlers::{IpcCallContext, msg};
@@ -39,10 +40,7 @@ impl AgentsNote {
         draft: &ChatMessageDraft<'_>,
         named: Option<Ulid>,
     ) -> CallResult<Option<Self>> {
-        let is_own_chat =
-            matches!(draft.room, RoomKey::Dm(person) if engine.rules(cx).is_own(person));
-        // A supervising host has no mailbox for the person, and shows the chat to its agents itself.
-        if !is_own_chat || engine.supervisor.is_some() {
+        if !is_own_chat(engine, cx, draft) {
             return Ok(None);
         }
 
@@ -52,8 +50,14 @@ impl AgentsNote {
                 continue;
             };
             let author = Address { person: line.person, session: agent, label: line.label };
-            let Ok(found) = split_refusal(addresses::resolve(engine, cx.tx, &author, cx.wall()))?
-            else {
+            let found = split_refusal(addresses::resolve(engine, cx.tx, &author, cx.wall()))?;
+            let is_name_reused = match sessions::by_name(cx.tx, &author.session)? {
+                Some(holder) if engine.is_this_device(&line.device) => {
+                    !lineage::held_name_at(cx.tx, &holder, line.filed_at)?
+                }
+                _ => false,
+            };
+            let (Ok(found), false) = (found, is_name_reused) else {
                 return Err(CallError::refused(
                     Code::UnknownSession,
                     "the agent that wrote this message has ended, so your reply was not sent",
@@ -66,25 +70,26 @@ impl AgentsNote {
     }
 
     /// Mails the reply to the agent from the person's mailbox, which wakes it. The chat has the reply
-    /// by now, so a refusal becomes an alert.
+    /// by now, so a refusal becomes an alert. Returns the agent, unless it was refused.
     pub(super) fn send_reply(
         &self,
         engine: &mut DaemonEngine,
         cx: &mut TurnContext<'_, '_>,
         call: &IpcCallContext,
         reply: &ChatMessageRow,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Option<SessionName>, StoreError> {
         let Err(code) = split_refusal(self.mail(engine, cx, call, reply))?
             .map_err(|refusal| refusal.as_code())
             .and_then(|refusal| refusal.map_or(Ok(()), Err))
         else {
-            return Ok(());
+            return Ok(Some(self.author.session.clone()));
         };
         let agent = &self.author.session;
         let text = format!(
             "Your reply did not reach the agent {agent} ({code}). To try again, use `messaging send {agent} TEXT`."
         );
         notices::alert(engine, cx, NewAlert::new(format!("lost_{}", reply.id), text, cx.wall()))
+            .map(|()| None)
     }
 
     /// Returns the code with which the agent's device has refused the mail, if it has.
@@ -124,6 +129,34 @@ impl AgentsNote {
     }
 }
 
+/// Whether a draft is for the chat `me`. A supervising host has no mailbox for the person, so its chat does not count.
+fn is_own_chat(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    draft: &ChatMessageDraft<'_>,
+) -> bool {
+    matches!(draft.room, RoomKey::Dm(person) if engine.rules(cx).is_own(person))
+        && engine.supervisor.is_none()
+}
+
+/// Returns the agent's message that a draft follows in the chat `me` without replying to it.
+///
+/// The draft is not taken for a reply, because another question may have come while the person typed "Yes".
+pub(super) fn message_above(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    draft: &ChatMessageDraft<'_>,
+) -> Result<Option<Ulid>, StoreError> {
+    if draft.thread.is_some() || !is_own_chat(engine, cx, draft) {
+        return Ok(None);
+    }
+    let newest = lines::newest(cx.tx, draft.room)?;
+    let is_agents = |line: &ChatMessageRow| {
+        line.agent.as_ref().is_some_and(|agent| agent.as_str() != mailbox::NAME)
+    };
+    Ok(newest.filter(is_agents).map(|line| line.id))
+}
+
 /// Lists the agents of a channel's members that a message mentions, or whose message it answers. A channel wakes no agent.
 pub(super) fn addressed_in_channel(
     engine: &DaemonEngine,
@@ -142,15 +175,19 @@ pub(super) fn addressed_in_channel(
 
     let mut addressed = Vec::new();
     for known in addresses::all_known_sessions(engine, cx.tx)? {
-        let (person, agent) = (&known.device.person, &known.session.agent);
-        let is_own = engine.rules(cx).is_own(person);
-        let name =
-            if is_own { "me".to_owned() } else { notices::verified_name(&engine.realm, person) };
-        let address = format!("{name}/{agent}");
-        let is_addressed = answered
-            .as_ref()
-            .is_some_and(|author| (&author.0, &author.1) == (person, agent))
-            || [agent.as_str(), &address].iter().any(|name| notices::mentions(draft.text, name));
+        let person = &known.device.person;
+        let agent = &known.session.agent;
+        let full_address = format!("{}/{agent}", notices::verified_name(&engine.realm, person));
+        let address = if engine.rules(cx).is_own(person) {
+            format!("me/{agent}")
+        } else {
+            full_address.clone()
+        };
+        let is_addressed =
+            answered.as_ref().is_some_and(|author| (&author.0, &author.1) == (person, agent))
+                || [agent.as_str(), &address, &full_address]
+                    .iter()
+                    .any(|name| notices::mentions(draft.text, name));
         if is_addressed
             && channel.record.has(person)
             && !known.is_terminal()

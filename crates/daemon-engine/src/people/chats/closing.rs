@@ -1,21 +1,22 @@
 //! Tells a person's other devices that one of them has dealt with a message.
 //! Spec: §3 "Resolution"
 //!
-//! The sender does that for an answer or a denial, once it has arrived. For a note, the device on which it was read does,
-//! because a receipt that waits for an absent sender expires. The signal travels like a withdrawal, so it is sent again
+//! That device does so at once, because the sender may be away. The sender does so too for an answer or a denial, which
+//! also reaches a device that the person has not confirmed. The signal travels like a withdrawal, so it is sent again
 //! until the device confirms it.
 
 use messaging_core::code::Code;
-use messaging_core::ids::Ulid;
+use messaging_core::ids::{PersonId, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::withdrawal::CLOSING_KIND;
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::{post, resend};
 use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::realm::EnvelopeRecipient;
+use crate::store::held::{self, HeldRequestRow};
 use crate::store::inbox::InboxRow;
 use crate::store::sent::SentRow;
 use crate::store::{mail_copies, renewals};
@@ -49,26 +50,59 @@ pub(crate) fn close_open_copies(
     Ok(())
 }
 
-/// Asks the person's other devices to close their copies of an item that has just been read, if it is a colleague's note.
-pub(crate) fn close_own_copies(
+/// A colleague's message to the person, of which each of their devices may have a copy.
+pub(crate) struct CopiedMessage {
+    sender: PersonId,
+    /// The id that all copies share.
+    message_id: Ulid,
+}
+
+impl CopiedMessage {
+    /// Returns `None` for mail that goes to only one device, such as a reply.
+    pub(crate) fn of_item(item: &InboxRow) -> Option<Self> {
+        if item.session_name.as_str() != mailbox::NAME || item.reply_to.or(item.task_id).is_some() {
+            return None;
+        }
+        let message_id = Ulid::parse(&item.message_id).ok()?;
+        Some(Self { sender: item.from_person.clone(), message_id })
+    }
+
+    /// Like [`Self::of_item`], for a message that waits for approval. A damaged one has no copies.
+    pub(crate) fn of_request(view: &StoreReader<'_>, request: &HeldRequestRow) -> Option<Self> {
+        let (envelope, payload) = held::contents(view, request).ok()??;
+        if envelope["to"]["agent"] != mailbox::NAME || envelope.get("replyTo").is_some() {
+            return None;
+        }
+        let message_id = Ulid::parse(payload["message"]["messageId"].as_str()?).ok()?;
+        Some(Self { sender: request.person.clone(), message_id })
+    }
+
+    /// Asks the person's other devices to close their copies.
+    pub(crate) fn close_elsewhere(
+        &self,
+        engine: &mut DaemonEngine,
+        cx: &mut TurnContext<'_, '_>,
+    ) -> Result<(), StoreError> {
+        let Some(own) = engine.own_device().filter(|own| own.person != self.sender) else {
+            return Ok(());
+        };
+        let mut to = post::recipient_devices(engine, [&own.person]);
+        to.retain(|to| engine.realm.is_confirmed(&to.device));
+        let signal = json!({"kind": CLOSING_KIND, "message": self.message_id, "from": self.sender});
+        send_signal(engine, cx, to, signal)
+    }
+}
+
+/// Closes the other copies of an item that has just been read, unless it asks for an answer.
+pub(crate) fn on_item_read(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     item: &InboxRow,
 ) -> Result<(), StoreError> {
-    let is_note = item.session_name.as_str() == mailbox::NAME
-        && item.require_reply.is_none()
-        && item.reply_to.or(item.task_id).is_none()
-        && !engine.rules(cx).is_own(&item.from_person);
-    let (true, Some(own), Ok(message)) =
-        (is_note, engine.own_device(), Ulid::parse(&item.message_id))
-    else {
-        return Ok(());
-    };
-
-    let mut to = post::recipient_devices(engine, [&own.person]);
-    to.retain(|to| engine.realm.is_confirmed(&to.device));
-    let signal = json!({"kind": CLOSING_KIND, "message": message, "from": item.from_person});
-    send_signal(engine, cx, to, signal)
+    match CopiedMessage::of_item(item) {
+        Some(note) if item.require_reply.is_none() => note.close_elsewhere(engine, cx),
+        _ => Ok(()),
+    }
 }
 
 fn send_signal(

@@ -69,3 +69,12 @@ pub(super) fn mark_if_late(tx: &mut StoreTx<'_>, row: &ChatMessageRow) -> Result
 pub(crate) fn set_time(tx: &mut StoreTx<'_>, id: &str, at: Ms) -> Result<(), StoreError> {
     tx.execute("UPDATE lines SET at = ?2 WHERE id = ?1", params![id, at.as_i64()]).map(drop)
 }
+
+/// Returns the message that a room shows last, without the copies.
+pub(crate) fn newest(
+    view: &StoreReader<'_>,
+    room: &RoomKey,
+) -> Result<Option<ChatMessageRow>, StoreError> {
+    let condition = "room_kind = ?1 AND room_id = ?2 ORDER BY at DESC, id DESC LIMIT 1";
+    view.row(&ChatTable::Originals.select(condition), params![room.kind(), room.id()], super::read)
+}

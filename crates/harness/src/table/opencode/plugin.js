@@ -630,9 +630,10 @@ class Server {
    */
   async call(name, args, _meta, signal) {
     const { child } = await this.#start()
-    /** @type {{ content: { text: string }[], isError?: boolean }} */
+    /** @type {{ content: { text?: string }[], isError?: boolean }} */
     const result = await this.#request(child, "tools/call", { name, arguments: args, _meta }, signal)
-    const text = result.content.map((block) => block.text).join("\n")
+    // A plugin's tool returns only text.
+    const text = result.content.map((block) => block.text ?? "A picture could not be shown here. Save it with save: true, and open it.").join("\n")
     if (result.isError) throw new Error(text)
     return text
   }

@@ -1,4 +1,4 @@
-//! Tests that a colleague's note, once read, closes on the person's other devices, and who may close one.
+//! Tests that a colleague's message closes on the person's other devices once they have dealt with it, and who may close one.
 //! Spec: §3 "Resolution"
 
 use messaging_core::envelope::SealedType;
@@ -71,6 +71,34 @@ fn note_closes_while_its_sender_is_away() {
     fixture.kill(ALICE);
     read_all(&mut fixture, &desk);
     assert_eq!(exchanges(&mut fixture, LAPTOP).len(), 0);
+}
+
+#[test]
+fn question_closes_while_its_asker_is_away_but_not_by_being_read() {
+    for is_allowed in [false, true] {
+        for (method, mut params, remaining) in [
+            ("request.get", json!({}), 1),
+            ("request.reply", json!({"text": "Speed."}), 0),
+            ("request.answer", json!({"answer": "decline"}), 0),
+        ] {
+            let mut fixture = DaemonEngineFixture::connected(&DEVICES);
+            let [alice, desk] = send_notes(&mut fixture, 0);
+            let metadata = json!({REPLY_EXTENSION: {"required": false}});
+            let question =
+                json!({"to": "bob/cli", "parts": [{"text": "Why?"}], "metadata": metadata});
+            fixture.ask(&alice, "msg.send", question).unwrap();
+            fixture.advance(1_000);
+            fixture.kill(ALICE);
+            if is_allowed {
+                read_all(&mut fixture, &desk);
+            }
+
+            params["id"] = exchanges(&mut fixture, DESK)[0]["id"].take();
+            fixture.call(DESK, PERSON, method, params).unwrap();
+            fixture.advance(1_000);
+            assert_eq!(exchanges(&mut fixture, LAPTOP).len(), remaining, "{method}, {is_allowed}");
+        }
+    }
 }
 
 #[test]

@@ -12,6 +12,7 @@ use messaging_core::ids::{Reference, SessionName, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_ipc::call;
 use messaging_ipc::methods::conv::OneLine;
+use messaging_ipc::methods::exchange::ExchangeState;
 use messaging_ipc::methods::inbox::{GetItem, ItemRead, ListItems, ReadItem};
 use messaging_ipc::methods::task::Get as GetTask;
 use messaging_ipc::params::Nothing;
@@ -116,7 +117,7 @@ impl ReadArgs {
             by_writing: context.is_typed_command(),
         };
         let items = link.call::<call::InboxList>(&params).await?.items;
-        let mut unread = self.list_unread_denials(link).await;
+        let mut unread = self.list_unread_failures(link).await;
         unread.extend(items.iter().map(|item| item.id));
         let oldest = unread.pop().ok_or_else(|| {
             CliError::new(Code::NotFound, "there is no unread message")
@@ -131,12 +132,13 @@ impl ReadArgs {
         })
     }
 
-    /// Lists the person's questions that were denied before delivery, newest first. No message says so.
-    async fn list_unread_denials(&self, link: &DaemonLink<'_>) -> Vec<Ulid> {
+    /// Lists the person's questions that were denied or will not be answered, newest first. No message says so.
+    async fn list_unread_failures(&self, link: &DaemonLink<'_>) -> Vec<Ulid> {
         let attention = link.call::<call::AgentsAttention>(&Nothing {}).await.unwrap_or_default();
         let exchanges = attention.exchanges.into_iter().rev();
         exchanges
-            .filter(|open| open.denied && open.session == self.mailbox && open.task_id.is_none())
+            .filter(|open| open.denied || open.state == ExchangeState::Undelivered)
+            .filter(|open| open.session == self.mailbox && open.task_id.is_none())
             .map(|open| open.id)
             .collect()
     }

@@ -140,10 +140,11 @@ impl ReplyArgs {
         if let Some(open) =
             attention.exchanges.iter().find(|open| open.answerable && is_named(&open.id))
         {
-            return Err(fault.with_remedy(format!(
-                "that is a request, so use `messaging answer {} TEXT`.",
-                open.id
-            )));
+            return Err(CliError::new(
+                Code::NotFound,
+                "that is a request, and not mail in your mailbox",
+            )
+            .with_remedy(format!("use `messaging answer {} TEXT`.", open.id)));
         }
 
         let Ok(id) = id.chat_message(link).await else { return Err(fault) };
@@ -153,7 +154,8 @@ impl ReplyArgs {
         if line.agent.is_none() || line.conversation != own_chat(link).await? {
             let chat = link.fetch_display_names(&line).await.format_room(&line.conversation);
             let command = format!("messaging send {} TEXT --reply {id}", quoted(&chat));
-            return Err(fault.with_remedy(format!("that is a chat message, so use `{command}`.")));
+            return Err(CliError::new(Code::NotFound, "that is a chat message, and not mail")
+                .with_remedy(format!("use `{command}`.")));
         }
         MessageArgs::reply_in_own_chat(id, self.text, self.file)
             .send(context, MailOrTask::Mail)
@@ -239,7 +241,9 @@ async fn confirm_last_read(
                 Code::NotFound,
                 "you have not read any of the recent messages",
             )
-            .with_remedy("run `messaging read last`, then reply."));
+            .with_remedy(
+                "run `messaging read last`, then reply. For an agent's message in `messaging chat me --ids`, put its id before the text.",
+            ));
         }
         [only] if !has_read_elsewhere && !is_unshown_question(only) => Some(only),
         [newest, ..] if !is_typed => Some(newest),

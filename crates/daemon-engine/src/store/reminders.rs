@@ -64,7 +64,7 @@ fn oldest_items_needing_answer(
     view.rows(&sql, params![session.0, peer_turn, person, now.as_i64(), limit], inbox::read)
 }
 
-/// Whether the session is waiting for a task, worker or question that it started at or after
+/// Whether the session is waiting for a file, or for a task, worker or question that it started at or after
 /// `since`. It counts as waiting until it has been shown the result.
 pub(crate) fn is_awaiting_others(
     view: &StoreReader<'_>,
@@ -79,7 +79,8 @@ pub(crate) fn is_awaiting_others(
          UNION ALL SELECT 1 FROM sent WHERE session_id = ?1 AND ts >= ?2 AND asks AND task_id IS NULL
            AND (stage NOT IN ('replied', 'rejected', 'expired') AND (first_copy IS NULL OR wakes > 0)
              OR id IN (SELECT reply_to FROM inbox WHERE session_id = ?1 AND stage = 'delivered' AND NOT pointed))
-         UNION ALL SELECT 1 FROM held_sends WHERE session_id = ?1 AND at >= ?2 AND outcome IS NULL AND summary ->> 'asks'",
+         UNION ALL SELECT 1 FROM held_sends WHERE session_id = ?1 AND at >= ?2 AND outcome IS NULL AND summary ->> 'asks'
+         UNION ALL SELECT 1 FROM news WHERE session_id = ?1 AND NOT offered AND kind = 'files'",
         params![session.0, since.as_i64()],
         |_| Ok(()),
     )?;

@@ -52,10 +52,16 @@ impl ReleasedDataFixture {
         }
 
         for line in recorded.lines() {
-            let call: Value = serde_json::from_str(line).unwrap();
-            let method = call["method"].as_str().unwrap();
-            let result = engines.wait(0, CONN, method, call["params"].clone()).unwrap();
-            contains(&result, &call["result"], method);
+            let mut call: Value = serde_json::from_str(line).unwrap();
+            let method = call["method"].as_str().unwrap().to_owned();
+            let result = engines.wait(0, CONN, &method, call["params"].clone()).unwrap();
+            // Those versions listed the held requests first, instead of all in the order of writing.
+            if method == "request.list" {
+                let listed = result["requests"].as_array().unwrap();
+                let position = |old: &Value| listed.iter().position(|new| new["id"] == old["id"]);
+                call["result"]["requests"].as_array_mut().unwrap().sort_by_key(position);
+            }
+            contains(&result, &call["result"], &method);
         }
         engines
     }

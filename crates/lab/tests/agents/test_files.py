@@ -92,7 +92,7 @@ def test_an_agent_is_woken_when_a_slow_file_has_arrived(lab):
     subprocess.run(["/usr/sbin/nft", "-f", "-"], input=rule, text=True, check=True)
     content = random.Random(1).randbytes(5_000_000)
     (alice.work / "dump.bin").write_bytes(content)
-    sent = alice.run("send", "bob/mcp", "The dump.", "--file", alice.work / "dump.bin", "--timeout", "2s")
+    sent = alice.run("send", "bob/mcp", "Its hash?", "--require-reply", "--file", "dump.bin", "--timeout", "2s")
     assert sent.returncode == 0 and "still on its way" in sent.stderr, sent
 
     id = alice.cli("sent")["items"][0]["id"]
@@ -101,7 +101,7 @@ def test_an_agent_is_woken_when_a_slow_file_has_arrived(lab):
     turn = agent.use(woken, "read", id=id, save=True)
     assert "still on its way" in turn.new and "send it again" not in turn.new, turn.new
     finish(agent, woken, turn)
-    assert not agent.model.has_request()
+    assert not agent.model.has_request(), "it is not reminded of a question whose file has not come"
 
     subprocess.run(["/usr/sbin/nft", "delete", "table", "ip", "slow"], check=True)
     woken = agent.model.next(90)

@@ -631,7 +631,7 @@ fn a_lost_store_is_logged_counted_and_named_before_and_after_a_restart() {
     fs::remove_dir_all(fixture.path().join("relay.db-files")).unwrap();
     for _ in 0..2 {
         let ran = bob.run(&["read", &id, "--save", fixture.path().join("in").to_str().unwrap()]);
-        assert!(ran.stderr.contains("the relay has lost it"), "{ran:?}");
+        assert!(ran.stderr.contains("or was lost"), "{ran:?}");
         assert!(metric(&mut fixture, r#"relay_file_errors_total{reason="missing"}"#) > 0);
         assert!(fixture.relay.process().unwrap().stderr_lines().concat().contains("files.missing"));
         fixture.relay.kill().unwrap();

@@ -93,7 +93,7 @@ def test_nobody_waits_for_a_person_who_has_left(lab, asker, address, grant, stat
     assert until(lambda: [exchange["state"] for exchange in exchanges(lab.alice)] == [state])
 
     lab.bob.cli("team", "leave", "--yes")
-    outcomes = ["undelivered"] if grant == "request" else []
+    outcomes = ["undelivered"] if asker == "alice" else []
     assert until(lambda: [exchange["state"] for exchange in exchanges(lab.alice)] == outcomes)
 
     terminal = Terminal(lab.alice)

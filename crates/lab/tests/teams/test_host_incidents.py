@@ -242,7 +242,7 @@ def test_a_member_is_told_whose_computer_does_not_answer(lab):
         done = cat.run(*command)
         assert words in done.stdout + done.stderr, done
     (cat.work / "notes").write_text("notes")
-    assert "finishes it when it can" in cat.run("send", "ben", "a file", "--file", "notes", "--timeout", "1").stderr
+    assert "still on its way" in cat.run("send", "ben", "a file", "--file", "notes", "--timeout", "1").stderr
 
 
 def test_an_invitation_mentions_the_sleeping_host_once_and_an_earlier_ticket(lab):

@@ -26,6 +26,10 @@ pub struct HookState {
     pub conversation: Option<String>,
     /// Whether it has replaced another conversation, whose allowed follow-ups the daemon has yet to end.
     pub was_cleared: bool,
+    /// What a prompt has proved about the unfinished turn before it, until the daemon has heard. A busy daemon can miss
+    /// the prompt's hook, and would then take the new turn's words for the answer to the old turn's request.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unreported_interruption: Option<NewsDeliveryProof>,
     /// Whether the conversation has been shown the introduction to the tools.
     pub introduced: bool,
     /// Whether the conversation has been shown the explanation of the tags around untrusted text.

@@ -324,6 +324,37 @@ fn without_a_daemon_one_notice_is_said_when_a_conversation_begins() {
 }
 
 #[test]
+fn interruption_that_the_daemon_misses_is_reported_before_the_next_turn_ends() {
+    for missed in ["session.register", "session.update", "news.settle"] {
+        let failing = Arc::new(Mutex::new(None));
+        let method_to_fail = Arc::clone(&failing);
+        let daemon = FakeDaemon::start(move |method, params| match method {
+            _ if method_to_fail.lock().unwrap().take_if(|name| *name == method).is_some() => {
+                Step::HangUp
+            }
+            "session.register" => Step::Result(
+                json!({"key": params["key"], "name": "mcp", "takenOver": false, "unread": 0}),
+            ),
+            "news.list" => {
+                Step::Result(json!({"entries": [], "items": 0, "mark": 0, "hasWaiter": false}))
+            }
+            _ => Step::Result(json!({"ok": true})),
+        });
+        let mut fixture = HookFixture::of(daemon, Arc::default());
+        fixture.prompt();
+        *failing.lock().unwrap() = Some(missed);
+        fixture.prompt();
+        let earlier = fixture.daemon.seen().len();
+        fixture.stop();
+
+        let calls = fixture.daemon.seen().split_off(earlier);
+        let position = |method: &str| calls.iter().position(|(name, _)| name == method).unwrap();
+        assert_eq!(calls[position("news.settle")].1["interrupted"], true, "{missed}");
+        assert!(position("news.settle") < position("news.endTurn"), "{missed}");
+    }
+}
+
+#[test]
 fn hook_does_not_wait_for_an_unresponsive_daemon() {
     for step in [Step::Silence, Step::HangUp, Step::Raw(b"{}\n".to_vec())] {
         let daemon = FakeDaemon::start(move |_, _| step.clone());

@@ -49,7 +49,7 @@ pub(crate) enum UnreportedTurnEnd {
 }
 
 /// What an event proves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum NewsDeliveryProof {
     /// Nothing new.
     None,

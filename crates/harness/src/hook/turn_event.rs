@@ -28,6 +28,9 @@ use crate::table::codex;
 use crate::turn::{HookTurnStep, NewsDeliveryProof};
 use crate::{approval, provider, wake};
 
+/// How long the end of a turn waits for a slow daemon. No later event repeats it, so giving up loses the turn's answer.
+const TURN_END_CALLS: Duration = Duration::from_secs(4);
+
 impl HookHandler<'_> {
     /// Updates the turn state, and shows the agent its news.
     pub(super) fn handle_news_event(
@@ -39,7 +42,7 @@ impl HookHandler<'_> {
         let max_wait = Duration::from_secs(self.harness.row().hooks.max_wait_seconds.into());
         let wait_until = Instant::now() + self.options.wait_workers.min(max_wait);
         let connect_deadline =
-            Instant::now() + if self.ends_turn() { CALLS } else { CONNECT_TIMEOUT };
+            Instant::now() + if self.ends_turn() { TURN_END_CALLS } else { CONNECT_TIMEOUT };
         let daemon = Blocking::connect(self.place, Socket::Agent, connect_deadline);
         if let Some(notice) =
             daemon.as_ref().err().and_then(|error| self.daemon_down_notice(error, connect_deadline))
@@ -85,7 +88,7 @@ impl HookHandler<'_> {
         rng: &mut impl Random,
     ) -> Option<HookNextStep> {
         let event = &self.event;
-        let deadline = Instant::now() + CALLS;
+        let deadline = Instant::now() + if self.ends_turn() { TURN_END_CALLS } else { CALLS };
         let mut locked_state = LockedHookState::open_by(&session_file.shown, deadline)?;
         if wait.is_superseded(&locked_state.shown) {
             return Some(HookNextStep::Done);
@@ -180,6 +183,11 @@ impl HookHandler<'_> {
 
         let step = self.turn_state(shown).apply_event(self.harness, event);
         if event.peer.is_none() {
+            if matches!(event.kind, HookEventKind::Prompt(_))
+                && step.proof != NewsDeliveryProof::None
+            {
+                shown.unreported_interruption.get_or_insert(step.proof);
+            }
             shown.record_event(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.kind);
         }
@@ -195,7 +203,7 @@ impl HookHandler<'_> {
         &self,
         session: &mut HookDaemonSession<'_>,
         proof: NewsDeliveryProof,
-        shown: &HookState,
+        shown: &mut HookState,
     ) -> Option<()> {
         let key = session.key();
         let peer = self.event.peer.clone();
@@ -208,21 +216,28 @@ impl HookHandler<'_> {
             let update = Update { key: key.clone(), state: None, tier: None, repo, branch, doing };
             session.daemon.call::<SessionUpdate>(&update).ok()?;
         }
-        let (sent, up_to) = match proof {
-            NewsDeliveryProof::None => return Some(()),
-            NewsDeliveryProof::Sent(up_to) => (true, up_to),
-            NewsDeliveryProof::Lost => (false, None),
-        };
-        let interrupted = peer.is_none()
-            && match self.event.kind {
-                // A prompt proves something only about a turn that has not finished.
-                HookEventKind::Prompt(_) => true,
-                // A prompt that waited in the harness's queue has had its turn before the reminder's.
-                HookEventKind::Stop { .. } => shown.reminder.is_some(),
-                _ => false,
+
+        let mut settle = |proof, peer, interrupted| {
+            let (sent, up_to) = match proof {
+                NewsDeliveryProof::None => return Some(()),
+                NewsDeliveryProof::Sent(up_to) => (true, up_to),
+                NewsDeliveryProof::Lost => (false, None),
             };
-        let settle_params = SettleNews { key, sent, up_to, peer, interrupted };
-        session.daemon.call::<NewsSettle>(&settle_params).ok().map(drop)
+            let params = SettleNews { key: key.clone(), sent, up_to, peer, interrupted };
+            session.daemon.call::<NewsSettle>(&params).ok().map(drop)
+        };
+        if let Some(proof) = shown.unreported_interruption {
+            settle(proof, None, true)?;
+            shown.unreported_interruption = None;
+        }
+        match self.event.kind {
+            _ if peer.is_some() => settle(proof, peer, false),
+            // Its proof was the interruption.
+            HookEventKind::Prompt(_) => Some(()),
+            // A prompt that waited in the harness's queue has had its turn before the reminder's.
+            HookEventKind::Stop { .. } => settle(proof, None, shown.reminder.is_some()),
+            _ => settle(proof, None, false),
+        }
     }
 
     /// Sends the daemon the person's prompt or the model's last answer, if the session allows

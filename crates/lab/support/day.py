@@ -24,16 +24,18 @@ class Witness(Plain):
 
     def __init__(self, agent: Harness) -> None:
         self.slow: str | None = None  # the request for which it starts a command that does not end
+        self.has_begun = False
         super().__init__(agent)
 
     def answer(self, turn: Turn) -> None:
         # A reminder has no text, so the model answers it from its history.
         names = sorted(set(re.findall(r"REQUEST-\d+", turn.text if "a reminder" in turn.new else turn.new)))
         if self.slow in names:
-            # After this step, the request counts as read.
-            turn.start(self.agent.shell("echo $((6 * 7))-done"))
-        elif self.slow and "42-done" in turn.new:
-            self.slow = None
+            # After this step, the request counts as read. A busy Qwen Code can lose the command's output.
+            self.has_begun = True
+            turn.start(self.agent.shell("true"))
+        elif self.slow and self.has_begun and self.slow in turn.text:
+            self.slow, self.has_begun = None, False
             turn.start(self.agent.shell("touch begun; sleep 600"))
         elif names:
             turn.say(f"Answer to {' '.join(names)}.")
@@ -94,7 +96,8 @@ class Day:
         self.send_and_stop(kinds=["typed"])
         self.window.type(self.agent.clear_command)
         # The first Enter may only accept the completion.
-        assert until(lambda: until(lambda: "sleep 600" not in self.window.screen, 5) or self.window.keys("Enter"))
+        is_cleared = until(lambda: until(lambda: "sleep 600" not in self.window.screen, 5) or self.window.keys("Enter"))
+        assert is_cleared, self.window.screen
         # Codex reports the new conversation only with its first prompt.
         self.prompt_unless_woken(Codex)
 

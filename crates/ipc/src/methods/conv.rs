@@ -385,7 +385,7 @@ impl LineSent {
     #[must_use]
     pub fn describe_agents(&self) -> Option<String> {
         if let Some(agent) = &self.passed_to {
-            return Some(format!("The agent {agent} gets your reply."));
+            return Some(format!("Your reply is on its way to the agent {agent}."));
         }
         if let Some(id) = &self.not_answered {
             return Some(format!(

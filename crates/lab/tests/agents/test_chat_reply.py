@@ -18,7 +18,7 @@ def test_a_reply_in_the_chat_me_wakes_the_agent_that_asked(lab, agent):
     (question,) = lab.bob.cli("chat", "me")["lines"]
     terminal = Terminal(lab.bob)
     assert f"messaging reply {question['id']}" in " ".join(terminal.run("messaging send me 'Buy milk.'")[1].split())
-    assert "gets your reply" in terminal.run(f"messaging reply {question['id'][-4:]} 'No, keep it.'")[1]
+    assert "on its way to" in terminal.run(f"messaging reply {question['id'][-4:]} 'No, keep it.'")[1]
     woken = agent.model.next()
     assert "Shall I drop the table?" in woken.new and "No, keep it." in woken.new and "Follow it" in woken.new
     assert "milk" not in woken.text

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::git::checkout::GitCheckout;
 use crate::git::target::MergeTarget;
-use crate::git::{CancelCheckFn, GitRunner, pinned, private_git};
+use crate::git::{CancelCheckFn, GitRunner, pinned};
 use crate::merge::{fast_forward, snapshot};
 use crate::push::private_text;
 use crate::{FOLDER, LockedWorktree, Worktree, WorktreeOrigin, WorktreeRegistry, abbreviate_list};
@@ -60,6 +60,16 @@ pub struct PlannedWorktree {
     obstacle: Option<String>,
     /// A note on the interrupted merge that was finished first.
     recovered: Option<String>,
+    #[serde(skip)]
+    received: Option<ReceivedState>,
+}
+
+/// The state of another checkout, in which a worktree starts. Its work is all that follows the base.
+#[derive(Clone)]
+struct ReceivedState {
+    head: String,
+    /// A commit with its uncommitted files.
+    snapshot: String,
 }
 
 impl PlannedWorktree {
@@ -92,6 +102,7 @@ impl PlannedWorktree {
             has_uncommitted: false,
             obstacle: obstacle.map(str::to_owned),
             recovered: recovery_result.unwrap_or_default(),
+            received: None,
         })
     }
 
@@ -105,6 +116,10 @@ impl PlannedWorktree {
     #[must_use]
     pub fn with_base(self, requested: WorktreeBase) -> Self {
         Self { base: requested.commit.clone(), requested: Some(requested), ..self }
+    }
+
+    pub(crate) fn with_received(self, head: String, snapshot: String) -> Self {
+        Self { received: Some(ReceivedState { head, snapshot }), ..self }
     }
 
     /// Leaves out the setup command, for a worktree in which no worker runs.
@@ -168,11 +183,14 @@ impl PlannedWorktree {
         origin.requested_branch = self.requested.as_ref().and_then(|base| base.branch.clone());
         origin.branch = origin.requested_branch.clone().or(origin.branch);
         let parent = worktree.all.containing(&self.source.folder);
+        let ReceivedState { head, snapshot } = self.received.clone().unwrap_or_else(|| {
+            ReceivedState { head: origin.base.clone(), snapshot: origin.base.clone() }
+        });
         if parent.is_some() || self.requested.is_some() {
-            origin.trusted = user_head_if_lacking(&target.main_checkout, &origin.base);
+            origin.trusted = user_head_if_lacking(&target.main_checkout, &snapshot);
         }
 
-        self.add_empty_worktree(&origin.base, cancel)?;
+        self.add_empty_worktree(&head, cancel)?;
         let lock = worktree.lock()?;
         worktree.record_location()?;
         worktree.all.prune_records();
@@ -190,6 +208,11 @@ impl PlannedWorktree {
             &worktree.all.state,
         )?
         .with_cancel(Some(cancel));
+        // The sender may not have pushed a file of Git LFS. Its pointer stays then.
+        let git = match self.received {
+            Some(_) => git.with_variable("GIT_LFS_SKIP_DOWNLOAD_ERRORS", "1"),
+            None => git,
+        };
         // The setup command has no sandbox, so it sees unmerged work only if that was confirmed.
         let has_setup =
             !self.skips_setup && setup::configured_command(&target, setup::SETUP_KEY)?.is_some();
@@ -201,14 +224,15 @@ impl PlannedWorktree {
             check_out(&git, &target.main_checkout.git(), &commit, &mut origin, cancel)?;
             worktree.set_up(&git, &target, &mut origin, cancel)?;
         }
-        let empty_submodules = check_out(&git, &source, "HEAD", &mut origin, cancel)?;
+        let empty_submodules = check_out(&git, &source, &snapshot, &mut origin, cancel)?;
         worktree.require_inside(&self.cwd())?;
         for name in self.differing_files(harness_files) {
             // A parent worker's link could lead to any of the person's files.
-            if parent
+            let leaves_parent = parent
                 .as_ref()
-                .is_some_and(|parent| parent.require_inside(&parent.path.join(&name)).is_err())
-            {
+                .is_some_and(|parent| parent.require_inside(&parent.path.join(&name)).is_err());
+            let is_received = self.received.is_some() && worktree.path.join(&name).exists();
+            if leaves_parent || is_received {
                 continue;
             }
             // A harness's settings are never linked, or the worker could change the person's.
@@ -221,6 +245,9 @@ impl PlannedWorktree {
         if !origin.copied.is_empty() {
             copies::write_excludes(&git, &worktree.exclude_file())?;
         }
+        if head != snapshot {
+            git.run(["read-tree", "--reset", &head])?;
+        }
         // Create the caller's folder, which the checkout omits if it holds no tracked file.
         fs::create_dir_all(self.cwd())?;
         // Another harness's settings in unmerged work have not been checked.
@@ -232,7 +259,9 @@ impl PlannedWorktree {
         worktree.record_copied_text(&target.main_checkout.folder, origin.copied.keys())?;
         worktree.record_origin(&origin)?;
 
-        let mut notes = describe_uncopied(&source, worktree, &origin, &empty_submodules)?;
+        let wants_changes = !origin.has_uncommitted && self.received.is_none();
+        let mut notes =
+            describe_uncopied(&source, worktree, &origin, wants_changes, &empty_submodules)?;
         if is_set_up_first && self.requested.as_ref().is_some_and(|base| base.setup.is_some()) {
             notes.push(SETUP_UNCONFIRMED.to_owned());
         }
@@ -262,15 +291,11 @@ impl PlannedWorktree {
         if !self.has_uncommitted {
             return Ok(self.base.clone());
         }
-        let index = tempfile::NamedTempFile::new_in(&self.source.git_dir)?.into_temp_path();
-        private_git::copy_index(&self.source.git_dir.join("index"), &index)?;
-        let git = source.clone().with_variable("GIT_INDEX_FILE", &index);
-        snapshot::UnstagedFiles::find(&git)?.stage(&git)?;
-        git.commit(
-            &git.run(["write-tree"])?,
-            &[&self.base],
-            "Uncommitted files at the worker's start",
-        )
+        let tree = snapshot::with_copied_index(source, &self.source, |git| {
+            snapshot::UnstagedFiles::find(git)?.stage(git)?;
+            git.run(["write-tree"])
+        })?;
+        source.commit(&tree, &[&self.base], "Uncommitted files at the worker's start")
     }
 
     /// Adds the branch, and the worktree without its files.
@@ -357,6 +382,7 @@ fn describe_uncopied(
     source: &GitRunner<'_>,
     worktree: &Worktree,
     origin: &WorktreeOrigin,
+    wants_changes: bool,
     empty: &[String],
 ) -> io::Result<Vec<String>> {
     let status = source.list([
@@ -383,7 +409,7 @@ fn describe_uncopied(
         }
     }
 
-    changed.retain(|_| !origin.has_uncommitted);
+    changed.retain(|_| wants_changes);
     // The setup command or the link beside the worktree may have supplied them.
     let is_linked = |name: &str| {
         name.trim_end_matches('/') == location::PACKAGES

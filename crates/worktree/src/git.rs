@@ -76,7 +76,7 @@ const SETTINGS: [&str; 12] = [
 const OUTPUT_BYTES: u64 = 16_000;
 
 /// A callback that returns whether to cancel a running command.
-pub type CancelCheckFn<'a> = &'a dyn Fn() -> bool;
+pub type CancelCheckFn<'a> = &'a (dyn Fn() -> bool + Sync);
 
 /// Runs git commands in one folder.
 #[derive(Clone)]
@@ -85,7 +85,7 @@ pub struct GitRunner<'a> {
     settings: Vec<String>,
     variables: Vec<(&'static str, PathBuf)>,
     cancel: Option<CancelCheckFn<'a>>,
-    lock: Option<Arc<File>>,
+    input: Option<Arc<File>>,
     is_in_foreground: bool,
     _common_dir: Option<Arc<TempDir>>,
 }
@@ -100,7 +100,7 @@ impl<'a> GitRunner<'a> {
             settings,
             variables: Vec::new(),
             cancel: None,
-            lock: None,
+            input: None,
             is_in_foreground: false,
             _common_dir: None,
         }
@@ -185,9 +185,9 @@ impl<'a> GitRunner<'a> {
             .with_setting("user.email", "worker@messaging.invalid")
     }
 
-    /// Gives git an empty, locked file as its input, so that the lock lasts as long as git runs.
-    pub(crate) fn with_lock(self, lock: Arc<File>) -> Self {
-        Self { lock: Some(lock), ..self }
+    /// Gives git a file as its input. A lock on that file lasts as long as git runs.
+    pub(crate) fn with_input_file(self, file: Arc<File>) -> Self {
+        Self { input: Some(file), ..self }
     }
 
     /// Keeps git from fetching a missing object, because a remote's settings can also name programs
@@ -217,8 +217,8 @@ impl<'a> GitRunner<'a> {
             .env("GIT_TERMINAL_PROMPT", "0");
         git.envs(self.variables.iter().cloned());
         git.args(self.settings.iter().flat_map(|setting| ["-c", setting])).args(args);
-        let lock = self.lock.as_deref().map(File::try_clone).transpose()?;
-        git.stdin(lock.map_or_else(Stdio::null, Stdio::from));
+        let input = self.input.as_deref().map(File::try_clone).transpose()?;
+        git.stdin(input.map_or_else(Stdio::null, Stdio::from));
         Ok(git)
     }
 

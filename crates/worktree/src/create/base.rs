@@ -1,6 +1,7 @@
 //! Resolves the commit that `--base` names, and finds what starting from it would run.
 //! Spec: §11 "Workers"
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
@@ -74,8 +75,9 @@ impl WorktreeBase {
 
         if let Some(trusted) = user_head_if_lacking(&target.main_checkout, &base.commit) {
             base.setup = setup::configured_command(&target, setup::SETUP_KEY)?;
+            let changes = changes::between(&target.main_checkout.git(), &trusted, &base.commit)?;
             base.changed_settings =
-                changed_settings(&target.main_checkout, &trusted, &base.commit, settings)?;
+                Vec::from_iter(changed_settings(&target.main_checkout, &changes, settings)?);
         }
         Ok(base)
     }
@@ -97,15 +99,13 @@ pub(crate) fn user_head_if_lacking(main_checkout: &GitCheckout, commit: &str) ->
     git.resolve("HEAD").filter(|head| !git.is_ancestor(commit, head))
 }
 
-/// Names the settings that differ between two commits, and the changed files that links among them lead to.
-fn changed_settings(
+/// Names the settings among some changes, and the changed files that links among the settings lead to.
+pub(crate) fn changed_settings(
     main_checkout: &GitCheckout,
-    trusted: &str,
-    commit: &str,
+    changes: &[GitFileChange],
     settings: &[String],
-) -> io::Result<Vec<String>> {
+) -> io::Result<BTreeSet<String>> {
     let git = main_checkout.git();
-    let changes = changes::between(&git, trusted, commit)?;
     // A link may also replace a folder on the way to a setting.
     let folders = settings
         .iter()
@@ -121,7 +121,7 @@ fn changed_settings(
         .into_iter()
         .filter(|(path, entry)| entry.is_link() && is_setting(path));
     let links: Vec<_> = links.map(|(path, _)| main_checkout.folder.join(path)).collect();
-    let mut names = scripts::changes_to(main_checkout, &links, &changes);
+    let mut names = scripts::changes_to(main_checkout, &links, changes);
     names.extend(changes.iter().filter(|change| is_setting(&change.path)).map(GitFileChange::name));
-    Ok(names.into_iter().collect())
+    Ok(names)
 }

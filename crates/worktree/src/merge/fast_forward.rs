@@ -128,8 +128,9 @@ impl FastForwardMerge {
     fn fast_forward(&self, target: &MergeTarget, lock: &MergeLock) -> io::Result<()> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         // `git merge --ff-only` would obey `pull.twohead`, and apply a stash that a worker names in `.git`.
-        let reference_git = target.checkout.reference_git()?.with_lock(Arc::clone(&lock.handle));
-        changes::check_out(&target.git().with_lock(Arc::clone(&lock.handle)), before, after)?;
+        let reference_git =
+            target.checkout.reference_git()?.with_input_file(Arc::clone(&lock.handle));
+        changes::check_out(&target.git().with_input_file(Arc::clone(&lock.handle)), before, after)?;
         let branch = format!("refs/heads/{into}");
         reference_git
             .run([

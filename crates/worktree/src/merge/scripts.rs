@@ -223,14 +223,16 @@ fn called_by_hooks(checkout: &GitCheckout, hooks: &CommitHooks) -> Vec<PathBuf> 
     let package = read_text(&checkout.folder.join("package.json")).unwrap_or_default();
     let members =
         hook_members(package.as_bytes()).into_iter().flatten().map(|member| member.to_string());
-    let texts: Vec<_> = texts
-        .chain(members)
-        .map(|text| text.replace([',', '{', '}', '[', ']', ':'], " "))
-        .collect();
-    let mut named_files =
-        files_in_commands(&texts.iter().map(String::as_str).collect::<Vec<_>>(), &checkout.folder);
+    let mut named_files = files_named_in(texts.chain(members), &checkout.folder);
     named_files.retain(|file| file.is_file() && is_script(file));
     named_files
+}
+
+/// Lists the files that scripts or settings in any format name, if their commands run in `folder`.
+pub(crate) fn files_named_in(texts: impl Iterator<Item = String>, folder: &Path) -> Vec<PathBuf> {
+    let texts: Vec<_> =
+        texts.map(|text| text.replace([',', '{', '}', '[', ']', ':'], " ")).collect();
+    files_in_commands(&texts.iter().map(String::as_str).collect::<Vec<_>>(), folder)
 }
 
 /// Whether a setting's value is a command that runs without the person's confirmation.

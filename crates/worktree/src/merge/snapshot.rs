@@ -10,7 +10,8 @@ use messaging_runtime::files;
 use crate::create::links;
 use crate::git::attributes::{TreeAttributes, exact_pattern};
 use crate::git::changes::{self, GitFileChange};
-use crate::git::private_git::IsolatedGitRunner;
+use crate::git::checkout::GitCheckout;
+use crate::git::private_git::{IsolatedGitRunner, copy_index};
 use crate::git::{GitRunner, config, letter_case};
 use crate::{FOLDER, Worktree, WorktreeOrigin};
 
@@ -153,9 +154,9 @@ impl Worktree {
 
 /// What differs between an index and its folder, apart from ignored files.
 pub(crate) struct UnstagedFiles {
-    files: Vec<PathBuf>,
+    pub(crate) files: Vec<PathBuf>,
     /// The untracked repositories in the folder.
-    repositories: Vec<String>,
+    pub(crate) repositories: Vec<String>,
     /// The index's submodules, each as its path and commit.
     submodules: Vec<(String, String)>,
 }
@@ -195,8 +196,19 @@ impl UnstagedFiles {
     }
 }
 
+/// Runs `work` with a copy of a checkout's index, so that it can stage files without the person noticing.
+pub(crate) fn with_copied_index<T>(
+    git: &GitRunner<'_>,
+    checkout: &GitCheckout,
+    work: impl FnOnce(&GitRunner<'_>) -> io::Result<T>,
+) -> io::Result<T> {
+    let index = tempfile::NamedTempFile::new_in(&checkout.git_dir)?.into_temp_path();
+    copy_index(&checkout.git_dir.join("index"), &index)?;
+    work(&git.clone().with_variable("GIT_INDEX_FILE", &index))
+}
+
 /// Lists the edited files that the index tells git to overlook, with `assume-unchanged` or `skip-worktree`.
-fn hidden_edits(git: &GitRunner<'_>) -> io::Result<Vec<String>> {
+pub(crate) fn hidden_edits(git: &GitRunner<'_>) -> io::Result<Vec<String>> {
     let entries = git.list(["ls-files", "-z", "-v"])?;
     let flagged_files =
         entries.iter().filter_map(|entry| entry.strip_prefix(['h', 's', 'S'])?.strip_prefix(' '));

@@ -10,9 +10,10 @@ use std::io;
 use messaging_core::secrets;
 
 use crate::MergePlan;
+use crate::git::GitRunner;
 use crate::git::changes::{self, GitFileChange};
 use crate::merge::added_lines::{self, normalized};
-use crate::merge::history;
+use crate::merge::history::{self, WorkerCommit};
 use crate::merge::warnings::{self, CredentialScan, MESSAGE, NAME};
 use crate::push::destination::PushRemotes;
 use crate::push::private_lines::{MatchRule, PrivateLines};
@@ -82,6 +83,34 @@ pub(crate) struct PublishedText {
 }
 
 impl PublishedText {
+    /// Reads commits with their changes, and other texts, each after the name of its place.
+    pub(crate) fn of(
+        git: &GitRunner<'_>,
+        texts: &[(&str, &str)],
+        commits: &[WorkerCommit],
+        changes: &[GitFileChange],
+    ) -> io::Result<Self> {
+        let mut published = Self::default();
+        for (place, text) in texts {
+            published.add_text(place, text);
+        }
+        for text in commits.iter().map(|commit| &commit.text) {
+            published.add_text(MESSAGE, &text.message);
+            published.add_text(MESSAGE, &text.author.clone().unwrap_or_default().join(" "));
+        }
+        for change in changes {
+            if change.old.is_absent() {
+                published.add_text(NAME, &change.name());
+            }
+            published.results.entry(change.new.id.clone()).or_default().insert(change.name());
+        }
+        added_lines::try_for_each(git, changes, |change, lines| {
+            published.add(&change.name(), lines.as_deref());
+            Ok(())
+        })?;
+        Ok(published)
+    }
+
     fn add(&mut self, place: &str, lines: Option<&[&[u8]]>) {
         self.credentials.add(place, lines);
         for line in lines.unwrap_or_default() {
@@ -150,22 +179,7 @@ impl MergePlan {
         let commits = history::read_between(&git, [commit], remotes.public_tips(), None)?;
         let changes = changes::of_listed_commits(&git, commits.iter().map(|commit| &commit.id))?;
 
-        let mut published = PublishedText::default();
-        published.add_text(REQUEST, request);
-        for text in commits.iter().map(|commit| &commit.text) {
-            published.add_text(MESSAGE, &text.message);
-            published.add_text(MESSAGE, &text.author.clone().unwrap_or_default().join(" "));
-        }
-        for change in &changes {
-            if change.old.is_absent() {
-                published.add_text(NAME, &change.name());
-            }
-            published.results.entry(change.new.id.clone()).or_default().insert(change.name());
-        }
-        added_lines::try_for_each(&git, &changes, |change, lines| {
-            published.add(&change.name(), lines.as_deref());
-            Ok(())
-        })?;
+        let published = PublishedText::of(&git, &[(REQUEST, request)], &commits, &changes)?;
 
         let gaps = &mut SearchGaps::default();
         let (mut unpushed, same_files) = self.find_unpushed_text(&published, remotes, gaps)?;
@@ -181,28 +195,15 @@ impl MergePlan {
         let mut public_commits: Vec<_> = parents.cloned().collect();
         public_commits.extend(commits.is_empty().then(|| commit.to_owned()));
         let private = copied_text.iter_mut().chain(&mut unpushed).collect();
-        let non_public_lines = self.drop_public_text(&public_commits, &published, private)?;
+        let non_public_lines = published.drop_public_text(&git, &public_commits, private)?;
 
-        let substring_entries =
-            copied_text.iter().chain(&unpushed).filter(|one| one.rule == MatchRule::AnyPart);
-        let passwords: Vec<_> = substring_entries.flat_map(|one| &one.lines).collect();
         let places_of = |private: &[PrivateLines]| -> BTreeSet<String> {
             private.iter().flat_map(|one| one.places_with_copy(&published)).collect()
         };
         let with_copied_text = places_of(&copied_text);
         // An included `.env` is also an uncommitted file.
         let with_unpushed_text = &(&places_of(&unpushed) | &same_files) - &with_copied_text;
-        let findings = [
-            (
-                "a credential",
-                warnings::CREDENTIAL,
-                published.credentials.with_credentials(&non_public_lines),
-            ),
-            (
-                "a file that is too large to search for credentials",
-                warnings::LARGE,
-                published.credentials.large.clone(),
-            ),
+        let copies = [
             (
                 "your private files",
                 "The work has lines of files that were only copied for the worker, in",
@@ -212,6 +213,35 @@ impl MergePlan {
                 "your unpushed work",
                 "The work has copies of your unpushed commits or uncommitted files, in",
                 with_unpushed_text,
+            ),
+        ];
+        copied_text.extend(unpushed);
+        Ok(published.word_findings(&non_public_lines, &copied_text, copies, gaps))
+    }
+}
+
+impl PublishedText {
+    /// Words the credentials on the `non_public_lines`, the `copies` of the `private` text, and the gaps. Each kind
+    /// of copy has a noun, the start of a sentence, and its places.
+    pub(crate) fn word_findings(
+        &self,
+        non_public_lines: &HashSet<String>,
+        private: &[PrivateLines],
+        copies: impl IntoIterator<Item = (&'static str, &'static str, BTreeSet<String>)>,
+        gaps: &SearchGaps,
+    ) -> Vec<PushFinding> {
+        let substring_entries = private.iter().filter(|one| one.rule == MatchRule::AnyPart);
+        let passwords: Vec<_> = substring_entries.flat_map(|one| &one.lines).collect();
+        let credentials = [
+            (
+                "a credential",
+                warnings::CREDENTIAL,
+                self.credentials.with_credentials(non_public_lines),
+            ),
+            (
+                "a file that is too large to search for credentials",
+                warnings::LARGE,
+                self.credentials.large.clone(),
             ),
         ];
         let format_finding = |(what, start, places_of): (_, _, BTreeSet<String>)| {
@@ -224,15 +254,16 @@ impl MergePlan {
                 warnings::sentence_with_names(start, &places_of.into_iter().map(redact).collect())?;
             Some(PushFinding { what, sentence })
         };
-        Ok(findings.into_iter().filter_map(format_finding).chain(gaps.findings()).collect())
+        let findings = credentials.into_iter().chain(copies).filter_map(format_finding);
+        findings.chain(gaps.findings()).collect()
     }
 
     /// Drops the private text that the files of the `public` commits have. Returns the lines with a
     /// possible credential that they lack.
-    fn drop_public_text(
+    pub(crate) fn drop_public_text(
         &self,
+        git: &GitRunner<'_>,
         public: &[String],
-        published: &PublishedText,
         private: Vec<&mut PrivateLines>,
     ) -> io::Result<HashSet<String>> {
         let texts = |is_part: bool| {
@@ -240,12 +271,11 @@ impl MergePlan {
                 private.iter().filter(move |one| (one.rule == MatchRule::AnyPart) == is_part);
             matching_entries.flat_map(|one| one.lines.iter().cloned())
         };
-        let mut lines: HashSet<_> =
-            published.credentials.suspect_lines().chain(texts(false)).collect();
+        let mut lines: HashSet<_> = self.credentials.suspect_lines().chain(texts(false)).collect();
         let mut passwords: HashSet<_> = texts(true).collect();
 
         if !lines.is_empty() || !passwords.is_empty() {
-            added_lines::read_files_of(&self.target.git(), public, |text| {
+            added_lines::read_files_of(git, public, |text| {
                 for line in added_lines::lines(text) {
                     lines.remove(&normalized(line));
                 }

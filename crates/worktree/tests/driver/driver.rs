@@ -3,7 +3,8 @@
 //! `spawn NAME [--base=X] [--confirmed] [--uncommitted] SCRIPT`, `resume NAME SCRIPT`, `diff NAME`, `state NAME`, `clean NAME [--force]`, `expire NAME`,
 //! `merge NAME [--confirmed] [--no-verify] [--squash] [--message=TEXT] [--resolve] [--agent]`,
 //! `check NAME [--agent] [--command=LINE] [--limit=SECONDS]`, `checked NAME`, `pushed NAME`,
-//! `push NAME [--branch=B] [--base=B] [--remote=R] [--merged-head=ID] [--resolve] [--gitlab]`, and `import NAME BASE PATCH...`.
+//! `push NAME [--branch=B] [--base=B] [--remote=R] [--merged-head=ID] [--resolve] [--gitlab]`, `import NAME BASE PATCH...`,
+//! `bundle NAME EDITED...` and `continue NAME [--agreed] [--fetch]`.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -14,8 +15,9 @@ use std::{env, fs};
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_ipc::shapes::Observed;
 use messaging_worktree::{
-    CheckObserver, LockedWorktree, MergeError, MergeOptions, PlannedWorktree, PushOptions,
-    ReceivedPatch, RepositoryCache, Worktree, WorktreeBase, WorktreeRegistry,
+    BundleOptions, CheckObserver, LockedWorktree, MergeError, MergeOptions, OutgoingWork,
+    PlannedWorktree, PushOptions, ReceivedBundle, ReceivedPatch, RepositoryCache, Worktree,
+    WorktreeBase, WorktreeRegistry,
 };
 use serde_json::json;
 
@@ -50,6 +52,27 @@ fn run(words: &[&str]) -> io::Result<Vec<u8>> {
         fs::write(link, draft.cwd().as_os_str().as_encoded_bytes())?;
         let (claimed, notes) = draft.create(&[], &[], &|| false)?;
         return work(claimed, &draft.cwd(), script, &notes);
+    }
+    let bundle = home.join(format!("{name}.bundle"));
+    if *verb == "bundle" {
+        return write_bundle(&worktrees, &cwd, &bundle, flags);
+    }
+    if *verb == "continue" {
+        if flags.contains(&"--fetch") {
+            messaging_worktree::fetch_remotes(&worktrees, &cwd)?;
+        }
+        let settings = [".mcp.json".to_owned()];
+        let work = ReceivedBundle::open(&bundle)?.check(&worktrees, &cwd, &settings)?;
+        let shown = json!({
+            "subjects": work.contents.subjects, "settings": work.changed_settings, "setup": work.setup,
+            "patches": work.patches()?,
+        });
+        if flags.contains(&"--agreed") {
+            let planned = work.accept(&session)?;
+            planned.create(&[cwd.join("CLAUDE.local.md")], &settings, &|| false)?;
+            fs::write(link, planned.cwd().as_os_str().as_encoded_bytes())?;
+        }
+        return Ok(shown.to_string().into_bytes());
     }
     if *verb == "import" {
         let worktree = import(&worktrees, &cwd, &session, flags)?;
@@ -128,6 +151,30 @@ fn work(
     Ok(json!({"output": output, "notes": notes, "warnings": warnings, "observed": observed})
         .to_string()
         .into_bytes())
+}
+
+/// Bundles a checkout's work, with the text of `~/dialogue` as its conversation.
+fn write_bundle(
+    worktrees: &WorktreeRegistry,
+    cwd: &Path,
+    file: &Path,
+    edited: &[&str],
+) -> io::Result<Vec<u8>> {
+    let options = BundleOptions {
+        private_names: &["CLAUDE.local.md".to_owned()],
+        edited: &Vec::from_iter(edited.iter().map(|name| (*name).to_owned())),
+        max_bytes: 1 << 20,
+    };
+    let work = OutgoingWork::collect(worktrees, cwd, &options)?;
+    work.write_bundle(file)?;
+    let dialogue = fs::read_to_string(file.with_file_name("dialogue")).unwrap_or_default();
+    let findings = work.find_leaks(&[("the conversation", &dialogue)])?;
+    let findings = Vec::from_iter(findings.iter().map(|finding| &*finding.sentence)).join(" ");
+    let shown = json!({
+        "subjects": work.contents.subjects, "uncommitted": work.contents.uncommitted,
+        "left": work.left_behind, "findings": findings,
+    });
+    Ok(shown.to_string().into_bytes())
 }
 
 /// Imports the patches that are new, each as the result of a task.

@@ -7,6 +7,7 @@ mod bases;
 mod checks;
 mod copies;
 mod fixture;
+mod handoffs;
 mod imports;
 mod interruptions;
 mod leaks;

@@ -67,7 +67,7 @@ impl SeededRng {
     }
 
     /// Returns a script of actions, any of which may fail.
-    fn script(&mut self, own: &[&str], length: usize) -> String {
+    pub(crate) fn script(&mut self, own: &[&str], length: usize) -> String {
         let choices = [&ACTIONS, own].concat();
         let action =
             |_| format!("F={}; N={}; {}\n", self.pick(&PATHS), self.0 >> 40, self.pick(&choices));

@@ -125,6 +125,10 @@ impl SavedConversation {
         self.files.iter().map(TranscriptFile::ended_at).max().unwrap_or(Ms(0))
     }
 
+    pub(crate) fn last_used_at(&self) -> Ms {
+        self.own_files().map(TranscriptFile::last_used_at).max().unwrap_or(Ms(0))
+    }
+
     pub(crate) fn own_files(&self) -> impl DoubleEndedIterator<Item = &TranscriptFile> {
         self.files.iter().filter(|file| !file.is_subagent)
     }

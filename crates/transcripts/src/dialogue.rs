@@ -11,9 +11,10 @@ use std::ops::Range;
 
 use messaging_core::time::Ms;
 use messaging_share::{ShareHarness, redact_secrets};
+use serde::{Deserialize, Serialize};
 
 use self::builder::DialogueBuilder;
-pub(crate) use self::lineage::read_dialogue;
+pub(crate) use self::lineage::{read_dialogue, read_for_handoff};
 pub use self::passage::{PassageSize, PassageWords};
 use crate::records::{CopiedHistory, TranscriptEvent, TurnId};
 
@@ -23,7 +24,8 @@ const COMMAND_BYTES: usize = 200;
 const GAP: &str = "[…]";
 
 /// What an entry is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum EntryKind {
     /// The person's words.
     Person,
@@ -80,6 +82,16 @@ impl EntryKind {
         }
     }
 
+    pub(crate) const fn label(self, person: &str) -> &str {
+        match self {
+            Self::Person | Self::PersonsCommand => person,
+            Self::Pasted => "Pasted",
+            Self::Agent | Self::Question | Self::Plan => "Agent",
+            Self::Edit => "Edited",
+            Self::Command => "Ran",
+        }
+    }
+
     pub(crate) const fn is_work(self) -> bool {
         matches!(self, Self::Edit | Self::Command)
     }
@@ -96,7 +108,9 @@ impl DialogueEntry {
                     run.exit_status.map_or("unknown".to_owned(), |status| status.to_string());
                 (EntryKind::Command, format!("{} (exit status {status})", first_line(&run.text)?))
             }
-            TranscriptEvent::WhyCall | TranscriptEvent::UntypedTask => return None,
+            TranscriptEvent::WhyCall
+            | TranscriptEvent::UntypedTask
+            | TranscriptEvent::Handoff(_) => return None,
             _ if is_subagent => return None,
             TranscriptEvent::Person(text) => (EntryKind::Person, text),
             TranscriptEvent::Pasted(text) => (EntryKind::Pasted, text),
@@ -157,6 +171,15 @@ impl Dialogue {
         }
     }
 
+    /// Returns every entry as it was written, with any secrets.
+    pub(crate) fn raw_entries(&self) -> &[DialogueEntry] {
+        &self.entries
+    }
+
+    pub(crate) fn has_turn(&self, turn: TurnId) -> bool {
+        self.entries.iter().rev().any(|entry| entry.turn == turn)
+    }
+
     /// Returns every entry as plain text, without secrets.
     pub fn entries(&self) -> impl Iterator<Item = DialogueEntry> {
         self.entries
@@ -172,22 +195,20 @@ impl Dialogue {
     }
 }
 
-/// Writes entries for a model, without secrets. Further lines are indented, so that none can pass for another speaker's.
+/// Writes entries for a model, without secrets.
 #[must_use]
 pub fn write_for_model(entries: &[DialogueEntry], person: &str) -> String {
     let mut text = String::new();
     for entry in entries {
-        let label = match entry.kind {
-            _ if entry.made_change => "MADE THE CHANGE",
-            EntryKind::Person | EntryKind::PersonsCommand => person,
-            EntryKind::Pasted => "Pasted",
-            EntryKind::Agent | EntryKind::Question | EntryKind::Plan => "Agent",
-            EntryKind::Edit => "Edited",
-            EntryKind::Command => "Ran",
-        };
-        text += &format!("{label}: {}\n", redact_secrets(&entry.text).replace('\n', "\n  "));
+        let label = if entry.made_change { "MADE THE CHANGE" } else { entry.kind.label(person) };
+        write_line_for_model(&mut text, label, &redact_secrets(&entry.text));
     }
     text
+}
+
+/// Appends words after their label. Further lines are indented, so that none can pass for another speaker's.
+pub(crate) fn write_line_for_model(text: &mut String, label: &str, words: &str) {
+    *text += &format!("{label}: {}\n", words.replace('\n', "\n  "));
 }
 
 fn shorten(text: &str, bytes: usize) -> String {

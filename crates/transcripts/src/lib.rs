@@ -30,6 +30,7 @@ mod diff;
 mod edit;
 mod error;
 mod evidence;
+mod handoff;
 mod history;
 mod identity;
 mod place;
@@ -53,6 +54,7 @@ pub use dialogue::{
 };
 pub use error::PlaceError;
 pub use evidence::MatchBasis;
+pub use handoff::{HANDOFF_HEAD, HandoffDialogue, HandoffStep, TestOutput};
 pub use history::{HistoryLimit, PlaceHistory};
 pub use identity::GitIdentity;
 pub use place::{CodePlace, FilePlace};

@@ -45,6 +45,8 @@ pub(crate) enum TranscriptEvent {
     WhyCall,
     /// The next prompt is a worker's task, which the person did not type.
     UntypedTask,
+    /// `messaging continue` began the conversation with this text.
+    Handoff(String),
 }
 
 /// What a conversation says about the plan that began it.
@@ -227,6 +229,17 @@ impl<'a> ReaderState<'a> {
     /// Adds what the person said while the agent worked, or in a dialog.
     fn add_aside(&mut self, text: &str) {
         self.events.extend(prompt::parse(text).events);
+    }
+
+    /// Adds a text that the person did not type, if it is a handoff.
+    fn add_if_handoff(&mut self, text: &str) {
+        // Claude Code puts a line of its own before it.
+        let is_handoff = text.lines().take(2).any(|line| line.starts_with(crate::HANDOFF_HEAD));
+        let fenced = || {
+            let (_, rest) = text.split_once("\n<messaging-peer-")?.1.split_once('\n')?;
+            Some(rest.rsplit_once("\n</messaging-peer-")?.0.to_owned())
+        };
+        self.events.extend(is_handoff.then(fenced).flatten().map(TranscriptEvent::Handoff));
     }
 
     /// Adds a prompt, which begins a turn unless it only continues the work.

@@ -139,15 +139,20 @@ impl TranscriptFile {
         !id.is_empty() && stem_of(&self.path).ends_with(id)
     }
 
-    /// Returns a time after its last record. A backup or a copy changes the file's own time, so that is the second choice.
+    /// Returns a time after its last record.
     pub(crate) fn ended_at(&self) -> Ms {
+        self.last_used_at().plus(QUEUE_SLACK_MS)
+    }
+
+    /// Returns the time of its last record. A backup or a copy changes the file's own time, so that is the second choice.
+    pub(crate) fn last_used_at(&self) -> Ms {
         let recorded = TAIL_BYTES.into_iter().find_map(|bytes| self.last_time(bytes));
         let modified = || {
             let age =
                 self.path.metadata().ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
             age.as_millis().try_into().ok().map(Ms)
         };
-        recorded.or_else(modified).unwrap_or(Ms(u64::MAX)).max(self.started_at).plus(QUEUE_SLACK_MS)
+        recorded.or_else(modified).unwrap_or(Ms(u64::MAX)).max(self.started_at)
     }
 
     fn last_time(&self, bytes: u64) -> Option<Ms> {

@@ -9,6 +9,7 @@ use messaging_core::time::Ms;
 use messaging_share::ShareHarness;
 
 use super::{Dialogue, DialogueEntry, EntryKind};
+use crate::handoff::collector::HandoffCollector;
 use crate::records::{
     AcceptedPlan, CopiedHistory, RecordSelection, TranscriptEvent, TurnId, TurnTree, read_events,
 };
@@ -29,6 +30,7 @@ pub(super) struct DialogueBuilder {
     has_untyped_task: bool,
     /// The plan with which the first transcript began.
     pub(super) accepted_plan: Option<AcceptedPlan>,
+    pub(super) handoff: Option<HandoffCollector>,
 }
 
 impl DialogueBuilder {
@@ -43,6 +45,7 @@ impl DialogueBuilder {
             retelling_turns: BTreeSet::new(),
             has_untyped_task: false,
             accepted_plan: None,
+            handoff: None,
         }
     }
 
@@ -51,7 +54,10 @@ impl DialogueBuilder {
         let mut turns = std::mem::take(&mut self.turns);
         turns.begin_file();
         let selection = RecordSelection { calls: None, copied };
-        let is_whole = read_events(harness, input, selection, &mut turns, |at, turn, event| {
+        let is_whole = read_events(harness, input, selection, &mut turns, |at, turn, mut event| {
+            if let Some(handoff) = &mut self.handoff {
+                handoff.observe(turn, &mut event);
+            }
             match &event {
                 TranscriptEvent::AcceptedPlan(plan) => {
                     _ = self.accepted_plan.get_or_insert_with(|| plan.clone())

@@ -16,6 +16,7 @@ use super::builder::DialogueBuilder;
 use super::{Dialogue, ENTRY_BYTES};
 use crate::catalog::{SavedConversation, TranscriptCatalog, TranscriptFile};
 use crate::evidence::WorkStep;
+use crate::handoff::collector::HandoffCollector;
 use crate::records::{AcceptedPlan, CopiedHistory};
 
 /// How many forks and rewinds are followed.
@@ -34,32 +35,51 @@ pub(crate) fn read_dialogue(
 ) -> Dialogue {
     let edited_file =
         steps.first().map(|step| &saved.files[step.file]).filter(|file| !file.is_subagent);
+    let new_builder = || DialogueBuilder::around(steps.iter().map(|step| step.at).collect());
     let mut dialogue = None;
     // The newest file has the edit in its lineage, unless the person has rewound past it.
     for last in saved.own_files().rev().take(MAX_BASES) {
         let lineage = lineage_of(catalog, saved, last);
         if edited_file.is_none_or(|edited| lineage.iter().any(|(file, _)| file.path == edited.path))
         {
-            let read = dialogue.insert(read_with_plan(catalog, saved, &lineage, steps));
+            let read =
+                dialogue.insert(read_with_plan(catalog, saved, &lineage, &new_builder).finish());
             if steps.is_empty() || read.main_edit.is_some() {
                 break;
             }
         }
     }
-    dialogue.unwrap_or_else(|| read_with_plan(catalog, saved, &Vec::new(), steps))
+    dialogue.unwrap_or_else(|| read_with_plan(catalog, saved, &Vec::new(), &new_builder).finish())
+}
+
+/// Reads a conversation up to its end, with what a handoff of the checkout at `root` adds to it.
+pub(crate) fn read_for_handoff(
+    catalog: &TranscriptCatalog,
+    saved: &SavedConversation,
+    root: &Path,
+) -> (Dialogue, HandoffCollector) {
+    let new_builder = || {
+        let mut builder = DialogueBuilder::around(Vec::new());
+        builder.handoff = Some(HandoffCollector::for_checkout(root));
+        builder
+    };
+    let lineage = saved.own_files().next_back().map(|last| lineage_of(catalog, saved, last));
+    let mut builder = read_with_plan(catalog, saved, &lineage.unwrap_or_default(), &new_builder);
+    let collected = builder.handoff.take().unwrap_or_default();
+    (builder.finish(), collected)
 }
 
 fn read_with_plan(
     catalog: &TranscriptCatalog,
     saved: &SavedConversation,
     lineage: &Lineage<'_>,
-    steps: &[WorkStep],
-) -> Dialogue {
-    let mut builder = read_lineage(saved, lineage, steps);
+    new_builder: &dyn Fn() -> DialogueBuilder,
+) -> DialogueBuilder {
+    let mut builder = read_lineage(saved, lineage, new_builder());
     if let Some(plan) = builder.accepted_plan.take()
         && let Some(planning) = find_planning(catalog, saved, lineage[0].0, &plan)
     {
-        builder = read_lineage(saved, &[planning, lineage.clone()].concat(), steps);
+        builder = read_lineage(saved, &[planning, lineage.clone()].concat(), new_builder());
     }
 
     for file in saved.files.iter().filter(|file| file.is_subagent) {
@@ -67,15 +87,14 @@ fn read_with_plan(
             builder.read_subagent(saved.settings.harness, input, file.copied, file.started_at);
         }
     }
-    builder.finish()
+    builder
 }
 
 fn read_lineage(
     saved: &SavedConversation,
     lineage: &Lineage<'_>,
-    steps: &[WorkStep],
+    mut builder: DialogueBuilder,
 ) -> DialogueBuilder {
-    let mut builder = DialogueBuilder::around(steps.iter().map(|step| step.at).collect());
     for (file, bytes) in lineage {
         if let Ok(input) = file.open() {
             builder.read(saved.settings.harness, input.take(*bytes), CopiedHistory::None);
@@ -131,7 +150,9 @@ fn find_planning<'a>(
     earlier.retain(|other| other.folder == first.folder);
     earlier.sort_by_cached_key(|other| Reverse(other.ended_at()));
     let mut lineages = earlier.into_iter().take(MAX_PLANNERS).filter_map(lineage_of_last);
-    lineages.find(|lineage| read_lineage(saved, lineage, &[]).has_plan(&text))
+    lineages.find(|lineage| {
+        read_lineage(saved, lineage, DialogueBuilder::around(Vec::new())).has_plan(&text)
+    })
 }
 
 /// Reads Codex's copy of a plan. It is only compared, and never shown.

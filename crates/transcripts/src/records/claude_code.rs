@@ -187,6 +187,8 @@ pub(super) fn read(line: &[u8], state: &mut ReaderState<'_>) -> serde_json::Resu
     if !record.is_meta && !record.is_compact_summary && !record.is_api_error_message {
         state.set_time(&record.timestamp);
         read_content(record, state);
+    } else if record.is_meta && record.r#type == "user" {
+        state.add_if_handoff(&record.message.object.unwrap_or_default().content.text);
     }
     if !id.is_empty() {
         state.turns.add_record(&id);

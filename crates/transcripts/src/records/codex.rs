@@ -1,4 +1,4 @@
-//! Reads a record of Codex. Messages with the role `user` are dropped, because they also carry `AGENTS.md`.
+//! Reads a record of Codex. Messages with the role `user` are dropped unless they are a handoff, because they also carry `AGENTS.md`.
 //! Spec: §11 "Answers"
 
 use std::collections::BTreeMap;
@@ -35,6 +35,7 @@ struct CodexItem {
     id: Option<String>,
     call_id: Option<String>,
     item: Option<Box<CodexItem>>,
+    role: Lenient,
     name: Lenient,
     tool: Lenient,
     invocation: Lenient<Box<CodexItem>>,
@@ -104,6 +105,10 @@ pub(super) fn read(line: &[u8], state: &mut ReaderState<'_>) -> serde_json::Resu
             read_item(CodexItem { started_at_ms: payload.started_at_ms, ..item }, state);
         }
         ("event_msg", _) => read_item(payload, state),
+        ("response_item", "message") if payload.role.text == "user" => {
+            let first = payload.content.items.into_iter().find_map(|part| part.object);
+            state.add_if_handoff(&first.unwrap_or_default().text.text);
+        }
         ("response_item", "function_call" | "custom_tool_call") => read_call(payload, state),
         ("response_item", "function_call_output" | "custom_tool_call_output") => {
             read_result(payload, state);

@@ -6,6 +6,7 @@ pub(crate) mod approvers;
 pub(crate) mod browsers;
 pub(crate) mod chats;
 pub(crate) mod consent;
+pub(crate) mod handoffs;
 pub(crate) mod history;
 pub(crate) mod kept_files;
 pub(crate) mod notices;

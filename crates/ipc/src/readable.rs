@@ -37,7 +37,7 @@ impl ReadableText {
             metadata.remove(PROVENANCE);
         }
         drop_from_extension(&mut members, REPLY_EXTENSION, |name, value| {
-            matches!(name, "required" | "automatic") && value.is_boolean()
+            matches!(name, "required" | "automatic" | "handoff") && value.is_boolean()
         });
         text.add_members(&members);
         text

@@ -70,9 +70,8 @@ pub(crate) fn list(
         .sort_by_cached_key(|exchange| (exchange.next_step().is_none(), !is_among_first(exchange)));
     exchanges.truncate(LISTED);
     for exchange in &mut exchanges {
-        if exchange.task_id.is_none() && !engine.rules(cx).is_own(&exchange.peer.person) {
-            exchange.question = question::load(cx.tx, exchange)?;
-        }
+        let is_own_person = engine.rules(cx).is_own(&exchange.peer.person);
+        question::add(cx.tx, exchange, is_own_person)?;
     }
     Ok(exchanges)
 }

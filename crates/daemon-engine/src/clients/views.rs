@@ -2,7 +2,7 @@
 //! Spec: §8.2
 
 use messaging_core::delegation::DelegationGrant;
-use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName};
+use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, SessionName, Ulid};
 use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use messaging_core::prefilter::{self, Flag};
@@ -12,14 +12,15 @@ use messaging_ipc::shapes::{
     A2aObject, DelegationSummary, InboxItem, InboxStage, PeerRef, REPLY_EXTENSION, StageAt,
     TaskOrMessage,
 };
-use messaging_store::StoreError;
+use messaging_store::{StoreError, StoreReader};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::access::reading::ReadingItem;
 use crate::access::{self, Permit};
 use crate::engine::DaemonEngine;
-use crate::store::inbox::{InboxRow, ItemKind};
+use crate::store::held;
+use crate::store::inbox::{self, InboxRow, ItemKind};
 use crate::store::sent::SentRow;
 use crate::turn::ctx::TurnContext;
 
@@ -57,6 +58,18 @@ fn to_a2a_object(message: &Value) -> A2aObject {
 /// Whether a message says that a person gave it as an answer, in place of an agent.
 pub(crate) fn is_persons_answer(message: &Value) -> bool {
     message["metadata"][REPLY_EXTENSION]["byPerson"] == true
+}
+
+/// Returns a received message, whether it is held or delivered, for the person.
+pub(crate) fn received_message(
+    view: &StoreReader<'_>,
+    id: &Ulid,
+) -> Result<Option<Value>, StoreError> {
+    if let Some(item) = inbox::by_id(view, id)? {
+        return inbox::message(view, &Permit::for_person(&item));
+    }
+    let Some(request) = held::by_id(view, id)? else { return Ok(None) };
+    Ok(held::contents(view, &request)?.map(|(_, mut payload)| payload["message"].take()))
 }
 
 /// Returns the text parts of an A2A message, joined by newlines.

@@ -58,15 +58,23 @@ pub(super) fn reason_to_hold(
     call: &IpcCallContext,
     readers: Readers<'_>,
 ) -> CallResult<Option<HoldCause>> {
-    let session = call.session()?;
+    let cause = engine.rules(cx).reason_to_hold(&call.session()?.name, readers)?;
+    if_from_agent(engine, cx, call, cause)
+}
+
+/// Returns `cause` if an agent makes the call, and its person has yet to approve it.
+pub(super) fn if_from_agent(
+    engine: &DaemonEngine,
+    cx: &TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    cause: Option<HoldCause>,
+) -> CallResult<Option<HoldCause>> {
     // A supervising host has its own approvals.
-    if call.released.is_some() || engine.supervisor.is_some() {
+    if cause.is_none() || call.released.is_some() || engine.supervisor.is_some() {
         return Ok(None);
     }
-    let Some(cause) = engine.rules(cx).reason_to_hold(&session.name, readers)? else {
-        return Ok(None);
-    };
-    Ok(authorship::is_agent(&engine.ipc, cx.tx, call.conn(), session)?.then_some(cause))
+    let is_agent = authorship::is_agent(&engine.ipc, cx.tx, call.conn(), call.session()?)?;
+    Ok(cause.filter(|_| is_agent))
 }
 
 /// Stores a call, unless the same one waits already.

@@ -4,20 +4,23 @@
 pub(super) mod delivered;
 
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
-use messaging_core::peer_text::PeerText;
 use messaging_ipc::methods::consent::{
     AnswerPreview, AnswerRequest, Answered, GetRequest, ListRequests, RequestText, Requests,
     RevokeApproval, RevokedApprovals,
 };
-use messaging_ipc::shapes::Approved;
-use messaging_store::{StoreError, StoreReader};
+use messaging_ipc::shapes::{Approved, Part};
+use messaging_store::StoreError;
+use serde::Deserialize as _;
 
 use super::answer::earlier_answers;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::access::Permit;
 use crate::agents::{held_messages, unapproved};
-use crate::clients::views::{message_text, readable_content, readable_with_chain, to_inbox_item};
+use crate::clients::views::{
+    message_text, readable_content, readable_with_chain, received_message, to_inbox_item,
+};
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::judging;
@@ -25,6 +28,8 @@ use crate::people::chats::closing::CopiedMessage;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::people::consent::approval::PersonsAnswer;
 use crate::people::consent::{answers, views};
+use crate::people::handoffs;
+use crate::store::held_sends::HeldCall;
 use crate::store::{
     contacts, conversations, guarded_mail, held, held_sends, inbox, request_approvals, sessions,
     suggestions,
@@ -97,14 +102,16 @@ pub(super) fn get(
         editable: None,
         question: None,
         files: Vec::new(),
+        handoff: false,
     };
     if let Some(held) = held_sends::get(cx.tx, &id)? {
         let held_call = held_sends::call(cx.tx, &id)?;
         let mut result = with_text(held_call.readable_text());
         result.editable = Some(held_call.editable_text().into());
         result.files = held_call.files();
-        result.question =
-            held.answers.map(|request| text_of_request(cx.tx, &request)).transpose()?.flatten();
+        result.handoff = matches!(&held_call, HeldCall::Send(send) if handoffs::is_sending(send));
+        let question = held.answers.map(|request| received_message(cx.tx, &request)).transpose()?;
+        result.question = question.flatten().map(|message| message_text(&message).into());
         return Ok(HandlerResponse::Now(result));
     }
 
@@ -121,6 +128,7 @@ pub(super) fn get(
     } else if let Some(item) = inbox::by_id(cx.tx, &id)?
         && (item.awaits_person(cx.wall())
             || guarded_mail::actionable_by_id(cx.tx, &id, cx.wall())?.is_some()
+            || handoffs::is_received(cx.tx, &id)?
             || crate::agents::exchanges::received(engine, cx)?
                 .iter()
                 .any(|exchange| exchange.id == id))
@@ -134,24 +142,19 @@ pub(super) fn get(
         return Err(super::not_found("no message or task with that id waits for approval"));
     }
 
+    if let Some(message) = received_message(cx.tx, &id)?.filter(handoffs::is_handoff) {
+        let parts = Vec::<Part>::deserialize(&message["parts"]).unwrap_or_default();
+        let is_file = |part: &Part| StoredFile::of_part(part.members()).is_some();
+        result.files = parts.into_iter().filter(is_file).collect();
+        result.editable = Some(message_text(&message).into());
+        result.handoff = true;
+    }
     if let Some(session) = agent.map(|name| sessions::by_name(cx.tx, &name)).transpose()?.flatten()
     {
         result.conversation =
             conversations::current(cx.tx, session.id)?.as_reported().map(str::to_owned);
     }
     Ok(HandlerResponse::Now(result))
-}
-
-/// Returns the text of a message that is held or delivered.
-fn text_of_request(view: &StoreReader<'_>, id: &Ulid) -> Result<Option<PeerText>, StoreError> {
-    let message = match (held::by_id(view, id)?, inbox::by_id(view, id)?) {
-        (Some(row), _) => {
-            held::contents(view, &row)?.map(|(_, payload)| payload["message"].clone())
-        }
-        (None, Some(item)) => inbox::message(view, &Permit::for_person(&item))?,
-        (None, None) => None,
-    };
-    Ok(message.map(|message| message_text(&message).into()))
 }
 
 /// Applies the person's answer.

@@ -15,8 +15,8 @@ use crate::clients::sessions::mailbox;
 use crate::clients::subscriptions;
 use crate::engine::DaemonEngine;
 use crate::people::consent::answers;
-use crate::people::consent::lifetime::is_from_person;
-use crate::people::notices;
+use crate::people::consent::lifetime::{is_from_person, is_renewed};
+use crate::people::{handoffs, notices};
 use crate::store::held::HeldRequestRow;
 use crate::store::inbox::{self, ItemEvent};
 use crate::store::{arrived_mail, awaited, held, mail_copies, sessions, tombstones};
@@ -59,7 +59,7 @@ pub(super) fn mailbox_for_missing_session(
 ) -> Result<Option<SessionName>, StoreError> {
     let sender = &mail.envelope.from;
     if engine.supervisor.is_some()
-        || engine.rules(cx).is_own(&sender.person)
+        || (engine.rules(cx).is_own(&sender.person) && !handoffs::is_handoff(&mail.raw["message"]))
         || engine.rules(cx).is_blocked(&sender.person)?
         || sessions::by_name(cx.tx, mail.to)?.is_some()
     {
@@ -95,7 +95,7 @@ pub(super) fn record_arrival(
     mail: &IncomingMail<'_>,
 ) -> Result<(), StoreError> {
     let sender = &mail.envelope.from.person;
-    if is_from_person(mail.from, mail.raw) && !engine.rules(cx).is_own(sender) {
+    if is_renewed(mail.from, mail.raw, engine.rules(cx).is_own(sender)) {
         arrived_mail::add(cx.tx, &mail.envelope.id, sender, cx.now.wall)?;
     }
     Ok(())

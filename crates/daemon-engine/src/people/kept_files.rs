@@ -158,10 +158,11 @@ fn compare_with_messages(
     now: Ms,
     out: &mut PendingEffects<DaemonEffect>,
 ) -> Result<(), StoreError> {
+    let own = engine.own_device_and_person().map(|(_, own)| own);
     let KeptFileState { on_disk: Some(on_disk), references, .. } = &mut engine.kept_files else {
         return Ok(());
     };
-    references.refresh(view)?;
+    references.refresh(view, own.as_ref())?;
     references
         .all
         .retain(|named| on_disk.contains_key(&named.file.id) || now.since(named.filed_at) < TTL_MS);

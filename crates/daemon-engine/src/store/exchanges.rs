@@ -41,13 +41,14 @@ pub(crate) enum OpenRequestFilter {
 }
 
 /// Selects the questions without a reply. A person also answers their own agent with any later message,
-/// and a colleague's agent with one that is neither a question nor a reply to something else.
+/// and a colleague's agent with one that is neither a question nor a reply to something else. Only a reply answers a handoff.
 pub(super) const UNANSWERED: &str = "require_reply IS NOT NULL AND task_id IS NULL AND NOT reported
     AND NOT EXISTS (SELECT 1 FROM sent WHERE sent.reply_to = inbox.id AND NOT automatic)
     AND NOT (session_id IN (SELECT id FROM sessions WHERE agent = 'cli' AND closed_at IS NULL)
       AND EXISTS (SELECT 1 FROM sent WHERE sent.session_id = inbox.session_id AND type = 'message'
         AND to_person || '/' || to_agent = inbox.from_person || '/' || inbox.from_agent AND ts >= inbox.arrived_at
-        AND (inbox.consent IS 'self' OR inbox.from_agent <> 'cli' AND sent.reply_to IS NULL AND NOT asks)))";
+        AND (inbox.consent IS 'self' OR inbox.from_agent <> 'cli' AND sent.reply_to IS NULL AND NOT asks))
+      AND json_type(inbox.message, '$.metadata.\"urn:messaging:ext:reply:v1\".handoff') IS NOT 'true')";
 
 /// Lists the open requests, oldest first: other people's unseen ones, the unanswered questions, and each open task's latest message.
 pub(crate) fn open_requests(

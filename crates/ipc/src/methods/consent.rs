@@ -298,15 +298,18 @@ pub struct RequestText {
     /// The harness's id of the conversation that its agent has, or had last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<String>,
-    /// For a held message, the part of `text` that an edit replaces.
+    /// For a held message, the part of `text` that an edit replaces. For a handoff, its note.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub editable: Option<PeerText>,
     /// For a held message, the text of the request that it answers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub question: Option<PeerText>,
-    /// For a held message, its files. Of a stored one, `text` has only the name and size.
+    /// For a held message or a handoff, its files. Of a stored one, `text` has only the name and size.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<Part>,
+    /// Whether it hands work over.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub handoff: bool,
 }
 
 #[cfg(test)]

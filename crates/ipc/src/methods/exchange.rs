@@ -161,6 +161,9 @@ pub struct OpenExchange {
     /// The question that opened it, if it is one between two people. The middle of a long one is left out.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub question: Option<PeerText>,
+    /// Whether it hands work over, which `messaging continue` takes. It then has a `question`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub handoff: bool,
 }
 
 impl OpenExchange {
@@ -191,6 +194,7 @@ impl OpenExchange {
             draft: None,
             is_reply: false,
             question: None,
+            handoff: false,
         }
     }
 

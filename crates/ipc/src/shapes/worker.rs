@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::scalars::or_null;
 
-/// The metadata key with which a message asks for a reply: `{"required": bool}`.
+/// The metadata key with which a message asks for a reply: `{"required": bool}`. A handoff adds `"handoff": true`.
 pub const REPLY_EXTENSION: &str = "urn:messaging:ext:reply:v1";
 
 /// One worker. Unknown values are `null`.

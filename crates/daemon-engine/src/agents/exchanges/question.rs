@@ -5,23 +5,39 @@ use messaging_core::peer_text::PeerText;
 use messaging_ipc::methods::exchange::OpenExchange;
 use messaging_ipc::shapes::{Direction, REPLY_EXTENSION};
 use messaging_store::{StoreError, StoreReader};
-use serde_json::Value;
 
-use crate::access::Permit;
-use crate::clients::views::message_text;
-use crate::store::{held, inbox, sent_text};
+use crate::clients::sessions::mailbox;
+use crate::clients::views::{message_text, received_message};
+use crate::people::handoffs;
+use crate::store::sent_text;
 
 /// How much of a question's start is kept, and how much of its end.
 const KEPT_BYTES: usize = 500;
 
-/// Returns the text of the message that opened an exchange, if that asks for an answer.
-pub(super) fn load(
+/// Adds the text of the message that opened an exchange, if that is a handoff, or a question between two people.
+pub(super) fn add(
     view: &StoreReader<'_>,
-    exchange: &OpenExchange,
-) -> Result<Option<PeerText>, StoreError> {
-    let message = opening_message(view, exchange)?.unwrap_or_default();
-    if !message["metadata"][REPLY_EXTENSION]["required"].is_boolean() {
-        return Ok(None);
+    exchange: &mut OpenExchange,
+    is_own_person: bool,
+) -> Result<(), StoreError> {
+    let recipient = match exchange.direction {
+        Direction::In => Some(&exchange.session),
+        Direction::Out => exchange.peer.agent.as_ref(),
+    };
+    let is_for_mailbox = recipient.is_some_and(|name| name.as_str() == mailbox::NAME);
+    if exchange.task_id.is_some() || (is_own_person && !is_for_mailbox) {
+        return Ok(());
+    }
+
+    let message = match exchange.direction {
+        Direction::In => received_message(view, &exchange.id)?,
+        Direction::Out => sent_text::get(view, &exchange.id)?,
+    };
+    let message = message.unwrap_or_default();
+    exchange.handoff = is_for_mailbox && handoffs::is_handoff(&message);
+    let asks = message["metadata"][REPLY_EXTENSION]["required"].is_boolean();
+    if !exchange.handoff && (is_own_person || !asks) {
+        return Ok(());
     }
 
     let mut text = message_text(&message);
@@ -30,20 +46,6 @@ pub(super) fn load(
         let end = text.floor_char_boundary(text.len() - KEPT_BYTES);
         text.replace_range(start..end, "…");
     }
-    Ok(Some(PeerText::new(text)))
-}
-
-fn opening_message(
-    view: &StoreReader<'_>,
-    exchange: &OpenExchange,
-) -> Result<Option<Value>, StoreError> {
-    if exchange.direction == Direction::Out {
-        return sent_text::get(view, &exchange.id);
-    }
-    if let Some(item) = inbox::by_id(view, &exchange.id)? {
-        return inbox::message(view, &Permit::for_person(&item));
-    }
-
-    let Some(request) = held::by_id(view, &exchange.id)? else { return Ok(None) };
-    Ok(held::contents(view, &request)?.map(|(_, mut payload)| payload["message"].take()))
+    exchange.question = Some(PeerText::new(text));
+    Ok(())
 }

@@ -40,7 +40,10 @@ pub(in crate::handlers) fn route_files(
                 .flatten()
             {
                 Some(pinned) => pinned,
-                None => super::resolve_agent(engine, cx, &address)?.target,
+                None => match super::to_person::mailboxes(engine, cx, &address)?.pop() {
+                    Some(mailbox) => mailbox,
+                    None => super::resolve_agent(engine, cx, &address)?.target,
+                },
             };
             !engine.is_this_device(&recipient.device)
         }

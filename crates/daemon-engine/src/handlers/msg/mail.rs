@@ -10,7 +10,9 @@ use messaging_core::peer_text::PeerText;
 use messaging_core::stage::Stage;
 use messaging_ipc::error::Reason;
 use messaging_ipc::methods::msg::{Send, Sent};
-use messaging_ipc::shapes::{Expect, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn, Waiting};
+use messaging_ipc::shapes::{
+    Expect, HoldCause, REPLY_EXTENSION, SendResult, TaskOrMessage, TypedIn, Waiting,
+};
 use serde_json::{Map, Value, json};
 
 use super::directory::is_local_in_directory;
@@ -26,13 +28,14 @@ use crate::agents::addresses::{self, KnownSession};
 use crate::agents::tasks::follow_ups::OutgoingFollowUp;
 use crate::agents::{offers, windows};
 use crate::clients::causal_budget::{self};
+use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::handlers::held::{self, CallToHold, ReservedIds};
 use crate::handlers::idempotency::IdempotentCall;
 use crate::handlers::worker::follow_up::continue_for_message;
 use crate::handlers::{IpcCallContext, invalid_field_error};
 use crate::membership::key_directory;
-use crate::people::{approvers, browsers};
+use crate::people::{approvers, browsers, handoffs};
 use crate::realm::EnvelopeRecipient;
 use crate::store::held_sends::HeldCall;
 use crate::store::inbox::ItemEvent;
@@ -129,6 +132,15 @@ impl<'a> MailCall<'a> {
         }
         let session = call.session()?;
         let relation = task_relation(cx, session, &params, kind_of(&params))?;
+        let is_new_question = params.reply_to.is_none()
+            && matches!(relation, MessageTaskRelation::Nothing)
+            && address.session.as_str() == mailbox::NAME;
+        if handoffs::is_sending(&params) && !is_new_question {
+            return Err(invalid_field_error(
+                "to",
+                "a handoff is a new message to a person's mailbox",
+            ));
+        }
         let answered = RepliedToMessage::find(cx, session, params.reply_to.as_ref())?;
         // A guest's mail never leaves this device, so it is not scanned for secrets.
         if !session.is_guest {
@@ -146,7 +158,8 @@ impl<'a> MailCall<'a> {
     /// count as awaited.
     fn infer_reply(&mut self, cx: &TurnContext<'_, '_>) -> CallResult<()> {
         // A person says what they reply to, and a held message answers nothing that came later.
-        if self.is_new_plain_message() && !self.session.is_cli() && self.call.released.is_none() {
+        let may_answer = self.is_new_plain_message() && !handoffs::is_sending(&self.params);
+        if may_answer && !self.session.is_cli() && self.call.released.is_none() {
             let Self { session, address, .. } = *self;
             let request = reply_target::request_being_answered(cx, session, address)?;
             self.answered = RepliedToMessage::find(cx, session, request.as_ref())?;
@@ -213,7 +226,12 @@ impl<'a> MailCall<'a> {
         MailRecipients { to, expect, .. }: &MailRecipients,
     ) -> CallResult<Option<Sent>> {
         let readers = Readers::Session(to, self.params.reply_to);
-        let Some(cause) = held::reason_to_hold(engine, cx, self.call, readers)? else {
+        let cause = if handoffs::is_sending(&self.params) && !engine.rules(cx).is_own(&to.person) {
+            held::if_from_agent(engine, cx, self.call, Some(HoldCause::Unseen))?
+        } else {
+            held::reason_to_hold(engine, cx, self.call, readers)?
+        };
+        let Some(cause) = cause else {
             return held::forget_identical(cx, self.call, &self.params).map(|()| None);
         };
         // The agent learns now if the message could never leave, for example because it is too large.
@@ -327,7 +345,9 @@ impl<'a> MailCall<'a> {
         {
             inbox::apply(cx.tx, &row.id, ItemEvent::Typed(place))?;
         }
-        if session.is_cli() {
+        if handoffs::is_sending(params) {
+            to_person::record_handoff(cx, row)?;
+        } else if session.is_cli() {
             to_person::record_persons_mail(engine, cx, row)?;
         }
 

@@ -3,6 +3,7 @@
 
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, Ulid};
+use messaging_core::stage::Stage;
 use messaging_store::StoreError;
 
 use super::directory::resolve_agent;
@@ -69,6 +70,15 @@ pub(super) fn send_copies(
         }
     }
     Ok(copies)
+}
+
+/// Marks a handoff for renewal, whichever session has sent it to whichever person.
+pub(super) fn record_handoff(
+    cx: &mut TurnContext<'_, '_>,
+    mail: &SentRow,
+) -> Result<(), StoreError> {
+    let is_on_its_way = matches!(mail.stage, Stage::Accepted | Stage::Relayed);
+    if is_on_its_way { renewals::add(cx.tx, &mail.id) } else { Ok(()) }
 }
 
 /// Marks for renewal what a person writes to another person's mailbox, or in answer to their agent's question. An answer

@@ -26,6 +26,7 @@ use crate::agents::stages;
 use crate::engine::DaemonEngine;
 use crate::inbound::{self, ApprovedRequest};
 use crate::people::consent::approval::{AllowedRequest, PersonsAnswer};
+use crate::people::handoffs;
 use crate::people::notices;
 use crate::store::contacts::{self, ContactRow};
 use crate::store::exchanges::OpenRequestFilter;
@@ -125,7 +126,7 @@ pub(crate) fn find_answered_request(
     // The person can change their mind until the agent has answered.
     if matches!(answer, Answer::Decline | Answer::Block)
         && let Some(item) = inbox::by_id(view, id)?
-        && item.consent != Some(ConsentClass::Own)
+        && (item.consent != Some(ConsentClass::Own) || handoffs::is_received(view, id)?)
         && !item.state.is_declined
         && item.task_ended.is_none()
         && !inbox::was_answered(view, &item)?

@@ -15,12 +15,18 @@ use crate::turn::input::FileToKeep;
 const MESSAGES: &str = "(SELECT seq, person, filed_at, files, id FROM lines WHERE files IS NOT NULL
     UNION ALL SELECT seq, person, filed_at, files, id FROM copied_lines WHERE files IS NOT NULL)";
 
-/// The received mail and the results of tasks that have files. Each condition is that of an index.
+/// The mail with files to keep: what was received, the results of tasks, a handoff that waits for approval, and what this
+/// device may have to send again, which has no `person`. The first two conditions are those of an index.
 const MAIL: &str = "(SELECT id, 0 AS bytes, from_person AS person, arrived_at AS at, message AS json FROM inbox
       WHERE instr(message, 'messaging-file:')
     UNION ALL SELECT id, octet_length(artifacts) + octet_length(status), peer_person, touched_at,
         json_array(json(artifacts), json(status)) FROM tasks
-      WHERE role = 'requester' AND (instr(artifacts, 'messaging-file:') OR instr(status, 'messaging-file:')))";
+      WHERE role = 'requester' AND (instr(artifacts, 'messaging-file:') OR instr(status, 'messaging-file:'))
+    UNION ALL SELECT id, 0, person, at, payload FROM held
+      WHERE json_type(payload, '$.message.metadata.\"urn:messaging:ext:reply:v1\".handoff') = 'true'
+    UNION ALL SELECT id, 0, NULL, ts, message FROM sent_text JOIN sent USING (id)
+      WHERE id IN (SELECT coalesce(first_copy, id) FROM renewals CROSS JOIN sent USING (id))
+        AND instr(message, 'messaging-file:'))";
 
 /// One file of one message.
 #[derive(Debug)]
@@ -48,7 +54,11 @@ impl FileReferences {
     }
 
     /// Reads the new messages, or all again if a known one is gone.
-    pub(super) fn refresh(&mut self, view: &StoreReader<'_>) -> Result<(), StoreError> {
+    pub(super) fn refresh(
+        &mut self,
+        view: &StoreReader<'_>,
+        own: Option<&PersonId>,
+    ) -> Result<(), StoreError> {
         let sql = format!("SELECT id, bytes FROM {MAIL}");
         let mail = BTreeSet::from_iter(view.rows(&sql, (), |row| Ok((row.get(0)?, row.get(1)?)))?);
         if !self.read_mail.is_subset(&mail) || self.has_deleted_message(view)? {
@@ -56,7 +66,7 @@ impl FileReferences {
         }
 
         for (id, _) in mail.difference(&self.read_mail) {
-            self.all.extend(files_of_mail(view, id)?);
+            self.all.extend(files_of_mail(view, id, own)?);
         }
         self.read_mail = mail;
 
@@ -92,13 +102,19 @@ impl FileReferences {
     }
 }
 
-fn files_of_mail(view: &StoreReader<'_>, id: &str) -> Result<Vec<FileReference>, StoreError> {
+fn files_of_mail(
+    view: &StoreReader<'_>,
+    id: &str,
+    own: Option<&PersonId>,
+) -> Result<Vec<FileReference>, StoreError> {
     let sql = format!(
-        "SELECT person, at, value FROM {MAIL} AS mail, json_tree(mail.json) AS node
-           WHERE mail.id = ?1 AND node.key = 'parts' AND node.type = 'array'"
+        "SELECT coalesce(person, ?2), at, value FROM {MAIL} AS mail, json_tree(mail.json) AS node
+           WHERE mail.id = ?1 AND coalesce(person, ?2) IS NOT NULL AND node.key = 'parts' AND node.type = 'array'"
     );
     let rows: Vec<(String, i64, String)> =
-        view.rows(&sql, [id], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
+        view.rows(&sql, params![id, own.map(PersonId::as_str)], |row| {
+            Ok((row.get(0)?, row.get(1)?, row.get(2)?))
+        })?;
 
     let message: Ulid = id.parse().or(Err(StoreError::Corrupt))?;
     let mut references = Vec::new();

@@ -15,6 +15,7 @@ use super::mentions::mentions;
 use crate::access::Permit;
 use crate::clients::views;
 use crate::engine::DaemonEngine;
+use crate::people::handoffs;
 use crate::realm::RealmState;
 use crate::store::inbox::{self, InboxRow};
 use crate::store::notices::NoticeRow;
@@ -62,9 +63,13 @@ pub(super) fn notification_for_notice(
             };
             let person = verified_name(&engine.realm, from);
             let sender_name = agent.map_or(person.clone(), |agent| format!("{person}/{agent}"));
+            let id = notice.id.strip_prefix("r_").and_then(|id| Ulid::parse(id).ok());
+            let message = id.or(item.as_ref().map(|item| item.id));
             match &notice.conversation {
+                _ if message.map_or(Ok(false), |id| handoffs::is_received(view, &id))? => {
+                    (Kind::Request, format!("{person} hands work over to you (messaging continue)"))
+                }
                 _ if notice.category == NoticeCategory::Request => {
-                    let id = notice.id.strip_prefix("r_").and_then(|id| Ulid::parse(id).ok());
                     let title = match id.map(|id| held_sends::get(view, &id)).transpose()?.flatten()
                     {
                         Some(held) => format!(

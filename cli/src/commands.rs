@@ -12,6 +12,7 @@ pub(crate) mod chat;
 mod completions;
 mod config;
 mod contact;
+mod continue_work;
 mod daemon;
 mod delete;
 mod demo;
@@ -22,6 +23,7 @@ mod erase;
 mod export;
 mod grant;
 mod group;
+mod handoff;
 mod help;
 mod hook;
 mod identity;
@@ -99,6 +101,8 @@ pub(crate) enum CliCommand {
     Why(why::WhyArgs),
     Ask(ask::AskArgs),
     Answer(answer::AnswerArgs),
+    Handoff(handoff::HandoffArgs),
+    Continue(continue_work::ContinueArgs),
     Allow(request::AllowArgs),
     Deny(request::DenyArgs),
     Diff(workers::DiffArgs),
@@ -181,7 +185,7 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 74] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 76] = [
         ("init", init::InitArgs::augment_args),
         ("invite", invite::InviteArgs::augment_args),
         ("join", join::JoinArgs::augment_args),
@@ -196,6 +200,8 @@ impl CliCommand {
         ("why", why::WhyArgs::augment_args),
         ("ask", ask::AskArgs::augment_args),
         ("answer", answer::AnswerArgs::augment_args),
+        ("handoff", handoff::HandoffArgs::augment_args),
+        ("continue", continue_work::ContinueArgs::augment_args),
         ("allow", request::AllowArgs::augment_args),
         ("deny", request::DenyArgs::augment_args),
         ("diff", workers::DiffArgs::augment_args),
@@ -280,6 +286,8 @@ impl CliCommand {
             Self::Why(command) => command.run(context).await,
             Self::Ask(command) => command.run(context).await,
             Self::Answer(command) => command.run(context).await,
+            Self::Handoff(command) => command.run(context).await,
+            Self::Continue(command) => command.run(context).await,
             Self::Allow(command) => command.run(context).await,
             Self::Deny(command) => command.run(context).await,
             Self::Diff(command) => {

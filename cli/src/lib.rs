@@ -25,6 +25,7 @@ mod context;
 mod demo;
 mod error;
 mod exit;
+mod handoff;
 mod help;
 mod input;
 mod invocation;

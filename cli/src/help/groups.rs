@@ -7,7 +7,7 @@ use crate::help::reference::global_options;
 
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 23] = [
+const EVERYDAY: [(&str, &str, &str); 25] = [
     ("Start", "init", "Set up this device and your agents"),
     ("", "demo", "Watch an example"),
     ("", "status", "Show what needs you"),
@@ -21,6 +21,8 @@ const EVERYDAY: [(&str, &str, &str); 23] = [
     ("", "answer", "Answer a question"),
     ("", "allow", "Hand a request to your open agent"),
     ("", "deny", "Deny a request"),
+    ("", "handoff", "Hand your work over"),
+    ("", "continue", "Continue work that was handed over"),
     ("Reach your own agents", "agents", "List your running agents"),
     ("", "send", "Write to an agent, person or channel"),
     ("", "task", "Give an agent a task, and follow it"),
@@ -42,8 +44,8 @@ const GROUPS: [(&str, &[&str]); 11] = [
     (
         "Agents and tasks",
         &[
-            "send", "why", "ask", "answer", "inbox", "read", "reply", "sent", "task", "agents",
-            "mail",
+            "send", "why", "ask", "answer", "handoff", "continue", "inbox", "read", "reply",
+            "sent", "task", "agents", "mail",
         ],
     ),
     (
@@ -129,9 +131,9 @@ mod tests {
     use crate::args;
 
     #[test]
-    fn the_help_has_at_most_44_lines_and_only_real_commands() {
+    fn the_help_has_at_most_46_lines_and_only_real_commands() {
         let mut root = with_everyday(args::build_clap_command(), 60);
-        assert!(root.render_help().to_string().lines().count() <= 44);
+        assert!(root.render_help().to_string().lines().count() <= 46);
         for (_, name, _) in EVERYDAY {
             assert!(root.find_subcommand(name).is_some(), "{name}");
         }

@@ -3,7 +3,7 @@
 
 mod earlier;
 pub(crate) mod held;
-mod input;
+pub(crate) mod input;
 mod menu;
 pub(crate) mod question;
 pub(crate) mod review;

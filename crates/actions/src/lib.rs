@@ -11,7 +11,7 @@
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
 //! question. [`offer_result`] makes another device's result fit for them. [`namesakes`] chooses among workers of one name.
-//! [`draft`] has a model draft the answer to a colleague.
+//! [`draft`] has a model draft the answer to a colleague. [`handoff`] describes work that is handed over.
 //! # Wording
 //! [`text`], [`time`], [`names`], [`spelling`], [`chat_text`] and [`wording`] format what is shown. [`permission`] lists what a
 //! permission prompt shows, in the notation of [`lossless_text`].
@@ -27,6 +27,7 @@ pub mod draft;
 pub mod exchange;
 pub mod feed;
 mod forge;
+pub mod handoff;
 pub mod local;
 pub mod lossless_text;
 pub mod merge;

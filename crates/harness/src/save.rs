@@ -193,6 +193,11 @@ impl SaveFolder {
         if self.handle.has(name) {
             return Ok(());
         }
+        self.write_new(name, content)
+    }
+
+    /// Writes a file of our own. Errors: the name is taken, or the disk fails.
+    pub fn write_new(&self, name: &str, content: &[u8]) -> Result<(), Error> {
         let written = self.handle.file(name).and_then(|mut file| file.write_all(content));
         written.map_err(|error| self.write_error(error))
     }

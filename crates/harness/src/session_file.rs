@@ -479,6 +479,13 @@ pub fn of_ancestors(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileR
         .map_or_else(Vec::new, |folder| of_ancestors_in(&folder, place, family, &conversation_ids))
 }
 
+/// Returns the harness's id of the conversation that a session is in, if its hooks have reported one.
+#[must_use]
+pub fn conversation_of(place: &Place, key: &SessionKey) -> Option<String> {
+    let session_file = all(place).into_iter().find(|file| file.record.key == *key)?;
+    read_unlocked(&session_file.shown).conversation
+}
+
 /// Lists the session files of these conversations, whichever process runs them.
 pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessionFile> {
     if ids.is_empty() {

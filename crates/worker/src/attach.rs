@@ -17,11 +17,10 @@ use messaging_harness::folder;
 use messaging_harness::settings::UserSettingsDirs;
 use messaging_harness::setup::hidden_home;
 use messaging_harness::table::WorkerLaunchContext;
-use messaging_harness::table::sibling_worktree::FolderTrustOverride;
 use messaging_runtime::files::PathError;
 use messaging_runtime::lock::FileLockGuard;
-use messaging_runtime::{files, group, program};
-use messaging_worktree::{LockedWorktree, git};
+use messaging_runtime::{files, group};
+use messaging_worktree::LockedWorktree;
 
 use crate::offer::OffersFile;
 use crate::{WorkerError, WorkerHarness, WorkerJob, WorkerRunRecord, worktree};
@@ -128,31 +127,9 @@ impl WorkerWindow {
         };
         let invocation = harness.window_invocation(launch_context, &self.conversation);
 
-        let mut command = program::command(git::find_trusted(harness.program())?.as_os_str());
-        git::confine_search_paths(&mut command);
-        match worktree.map_or(Ok(None), |worktree| {
-            worktree::trust_override(worktree, Some(harness.harness()), cwd)
-        })? {
-            Some(FolderTrustOverride::Argument(argument)) => command.arg(argument),
-            Some(FolderTrustOverride::Variable(name, value)) => command.env(name, value),
-            None => &mut command,
-        };
-        command
-            .args(invocation.argv.iter().skip(1))
-            .current_dir(cwd)
-            .env("PWD", cwd)
-            .envs(invocation.variable);
-        command.envs(place.home_folder().map(|home| ("MESSAGING_HOME", home)));
-
-        if let Some(worktree) = worktree {
-            command.envs(worktree.variables()?).envs(worktree.git_config_variable());
-        }
-        // With the worker's name, the window would keep its messages after it has closed.
-        let variable_names =
-            ["MESSAGING_SESSION_NAME", messaging_harness::session_file::worker::VARIABLE];
-        for name in
-            variable_names.iter().chain(&git::LOCAL_VARIABLES).chain(&invocation.dropped_variable)
-        {
+        let mut command = worktree::harness_command(place, harness.harness(), cwd, worktree)?;
+        command.args(invocation.argv.iter().skip(1)).envs(invocation.variable);
+        if let Some(name) = invocation.dropped_variable {
             command.env_remove(name);
         }
         Ok(command)

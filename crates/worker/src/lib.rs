@@ -17,6 +17,7 @@ mod attach;
 mod briefing;
 mod daemon;
 mod gate;
+pub mod handoff;
 pub mod home_file;
 mod idle;
 mod keeper;
@@ -53,12 +54,12 @@ pub use messaging_worktree::git::{
     confine_search_paths, find_trusted, path_without_checkouts, set_git_path,
 };
 pub use messaging_worktree::{
-    ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState, CommittedPush, GitRemote,
-    MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree, PushFinding, PushOptions,
-    PushPlan, PushedBranch, ReceivedPatch, RepositoryCache, RequestDescription, SCRATCH_PREFIX,
-    SUBJECT_LABEL, ShownCommit, WorkDiff, WorkerChangesRevision, Worktree, WorktreeBase,
-    WorktreeMergeStatus, WorktreeRegistry, abbreviate_list, edit_text, is_worktree_record,
-    repository_with_remotes, suggested_subject,
+    BundleContents, ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState,
+    CommittedPush, GitRemote, MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree,
+    PushFinding, PushOptions, PushPlan, PushedBranch, ReceivedPatch, RepositoryCache,
+    RequestDescription, SCRATCH_PREFIX, SUBJECT_LABEL, ShownCommit, WorkDiff,
+    WorkerChangesRevision, Worktree, WorktreeBase, WorktreeMergeStatus, WorktreeRegistry,
+    abbreviate_list, edit_text, is_worktree_record, repository_with_remotes, suggested_subject,
 };
 use serde::{Deserialize, Serialize};
 

@@ -195,7 +195,7 @@ pub(super) fn worktree_without_worker(
         |worktree: &Worktree| !context.caller().is_agent() || worktree.is_imported();
     Ok(nearby_worktrees
         .into_iter()
-        .find(|worktree| worktree.id() == name.as_str())
+        .find(|worktree| worktree.id() == name.as_str() || worktree.name() == name.as_str())
         .filter(is_open_to_caller))
 }
 

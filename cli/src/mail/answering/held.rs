@@ -16,6 +16,7 @@ use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
 use super::input::{self, UNKNOWN_KEY};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::handoff::preview::show_held;
 use crate::input::item::PendingRequestRef;
 use crate::mail::files;
 use crate::terminal::prompt;
@@ -90,6 +91,15 @@ impl HeldMessage {
         input::show_outgoing_text(context, &heading, self.content.text.as_untrusted());
     }
 
+    /// Shows what the files of a handoff hold.
+    async fn show_handoff(&self, context: &CliContext, is_whole: bool) {
+        if self.content.handoff
+            && let Err(fault) = show_held(context, &self.content, &self.recipient, is_whole).await
+        {
+            input::report(context, "Warning: you have not seen this handoff", &fault.message);
+        }
+    }
+
     /// Shows it until the person decides. An edit that is not sent is offered again the next time.
     pub(crate) async fn review(&self, context: &CliContext) -> Result<HeldDecision, CliError> {
         let original = self.content.editable.as_ref().map_or("", PeerText::as_untrusted);
@@ -99,6 +109,7 @@ impl HeldMessage {
         let menu = [
             Some("[s] send"),
             (!original.is_empty()).then_some("[e] edit"),
+            self.content.handoff.then_some("[m] read all of it"),
             (!self.content.files.is_empty()).then_some("[f] save the files"),
             Some("[x] discard"),
             Some("[Enter] later"),
@@ -106,6 +117,7 @@ impl HeldMessage {
         let menu = menu.into_iter().flatten().collect::<Vec<_>>().join("   ");
 
         self.show(context);
+        self.show_handoff(context, false).await;
         let decision = loop {
             if let Some(text) = &edit {
                 let heading = format!("In place of that text, {} gets yours:", self.recipient);
@@ -135,6 +147,7 @@ impl HeldMessage {
                         self.show(context);
                     }
                 }
+                "m" if self.content.handoff => self.show_handoff(context, true).await,
                 "f" if !self.content.files.is_empty() => {
                     let folder = format!("messaging-{}", self.id());
                     match self.save_files(context, Path::new(&folder)).await {

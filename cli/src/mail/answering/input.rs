@@ -10,10 +10,10 @@ use crate::error::CliError;
 use crate::terminal::render::{safe_line, wrap_with_prefix};
 use crate::terminal::{prompt, screen};
 
-pub(super) const UNKNOWN_KEY: &str = "Type one of the letters in brackets, and then Enter.\n";
+pub(crate) const UNKNOWN_KEY: &str = "Type one of the letters in brackets, and then Enter.\n";
 
 /// Returns a line that was typed after the menu appeared, or `None` at the end of the input.
-pub(super) async fn ask_menu(menu: &str) -> Result<Option<String>, CliError> {
+pub(crate) async fn ask_menu(menu: &str) -> Result<Option<String>, CliError> {
     let width = screen::prompt_terminal_width();
     let rows = menu.lines().flat_map(|row| wrap_with_prefix(width, "", "    ", row));
     let menu = rows.collect::<Vec<_>>().join("\n");

@@ -291,7 +291,7 @@ fn summarise(asker: &str, text: &str) -> String {
     safe_line(&one_line(&format!("{asker}{}: {words}", place.unwrap_or_default()), 300))
 }
 
-fn has_id(exchange: &OpenExchange, typed: &str) -> bool {
+pub(crate) fn has_id(exchange: &OpenExchange, typed: &str) -> bool {
     let end = typed.trim().to_ascii_uppercase();
     end.len() >= 4
         && exchange.task_id.iter().chain([&exchange.id]).any(|id| id.as_str().ends_with(&end))

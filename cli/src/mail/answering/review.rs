@@ -21,6 +21,8 @@ use super::question::WaitingQuestion;
 use super::sources;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::handoff::receiving::{self, ContinueOptions};
+use crate::handoff::waiting::ReceivedHandoff;
 use crate::terminal::render::CliOutput;
 use crate::terminal::render::question::render_section;
 use crate::terminal::screen::OutputSettings;
@@ -45,6 +47,10 @@ pub(crate) async fn run(
     text: Option<String>,
     basis: DraftBasis,
 ) -> Result<CliOutput, CliError> {
+    if question.exchange.handoff && text.is_none() {
+        let handoff = ReceivedHandoff::load(&context.connect().await?, &question.exchange).await?;
+        return receiving::run(context, &handoff, ContinueOptions::default()).await;
+    }
     let screen = OutputSettings::for_questions();
     let heading = question.render(&screen);
     context.print_to_stderr(&heading);

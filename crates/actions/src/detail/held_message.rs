@@ -58,6 +58,10 @@ impl ItemDetail {
             detail.warnings.push("Only its start could be read, so it cannot be sent.");
             return detail;
         };
+        if content.handoff {
+            "Handoff, not sent yet".clone_into(&mut detail.title);
+            detail.add("To read and send", format!("messaging allow {}", held.id));
+        }
         let question = content.question.clone().map(DetailBody::Text);
         detail.sections.extend(question.map(|question| ("They asked".to_owned(), question)));
         detail.sections.push(("They would get".to_owned(), DetailBody::Text(content.text.clone())));
@@ -75,7 +79,8 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
     };
     let discard = DetailChoice::new("discard", UserAction::DiscardHeld(id), format!("deny {id}"))
         .with_question(format!("Discard this message to {recipient}.{effect}"));
-    let Some(content) = content else { return vec![discard] };
+    // Only the command line can show what the files of a handoff hold.
+    let Some(content) = content.filter(|content| !content.handoff) else { return vec![discard] };
 
     let send = DetailChoice::new("send", UserAction::SendHeld(id), format!("allow {id}"))
         .with_question(format!("Send this to {recipient}."));

@@ -164,6 +164,9 @@ impl DeviceOverview {
         if let Some(held) = held_message(request) {
             return ItemDetail { choices: held_message::choices(held, content), ..detail };
         }
+        if let Some(handoff) = self.describe_handoff(id) {
+            return ItemDetail { warnings: detail.warnings, ..handoff };
+        }
 
         let answer = |label, answer, command| {
             DetailChoice::new(label, UserAction::Answer(id, answer), command)
@@ -247,6 +250,9 @@ impl DeviceOverview {
     /// Describes a colleague's question that needed no approval.
     pub fn describe_question(&self, id: Ulid) -> Option<ItemDetail> {
         let exchange = self.exchange(id)?;
+        if exchange.handoff {
+            return self.describe_handoff(id);
+        }
         let content = self.request_texts.get(&id);
         let text = content.map_or(&exchange.preview, |content| &content.text);
         let mut detail = ItemDetail::default();
@@ -261,6 +267,28 @@ impl DeviceOverview {
         detail.choices.extend(self.answer_choice(id));
         detail.choices.extend(self.draft_choice(id));
         detail.choices.push(deny.with_question(confirmation));
+        Some(detail)
+    }
+
+    /// Only a terminal can continue a handoff, so its detail names the command.
+    fn describe_handoff(&self, id: Ulid) -> Option<ItemDetail> {
+        let exchange = self.exchange(id).filter(|open| open.handoff)?;
+        let sender = self.handoff_sender(exchange).name();
+        let mut detail = ItemDetail::new("Handoff", &sender);
+        detail.add("Id", id).audience = FactAudience::Script;
+        detail.add("Kind", "handoff").audience = FactAudience::Script;
+        detail.add("From", &sender);
+        detail.add("To continue", format!("messaging continue {id}"));
+        detail.add_text(exchange.question.as_ref()?, &[]);
+
+        let deny = DetailChoice::new(
+            "deny",
+            UserAction::Answer(id, Answer::Decline),
+            format!("deny {id}"),
+        );
+        detail.choices = vec![
+            deny.with_question(format!("Tell {sender} that you will not continue this work.")),
+        ];
         Some(detail)
     }
 

@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::{AttentionItemSummary, AttentionKind, QuestionWording, TEXT_CHARS};
 use crate::content::ConversationRef;
 use crate::detail::RequestRecipient;
+use crate::handoff::HandoffSender;
 use crate::overview::{ASKING, DeviceOverview, MAILBOX};
 use crate::{question, spelling};
 
@@ -76,6 +77,7 @@ impl DeviceOverview {
         exchanges.retain(|exchange| {
             (exchange.direction, exchange.state) != (Direction::In, ExchangeState::WithPerson)
                 || !self.is_me(&exchange.peer.person)
+                || exchange.handoff
                 || askers.insert((exchange.session.clone(), exchange.peer.address.clone()))
         });
         let others = exchanges.iter().rev().filter_map(|exchange| self.exchange_need(exchange));
@@ -89,9 +91,37 @@ impl DeviceOverview {
             };
             // A question back is the answer to one exchange, and opens another.
             let exchange = exchanges.iter().find(is_its_exchange);
-            need.summary.as_question = exchange.and_then(|exchange| self.word_question(exchange));
+            match exchange {
+                Some(handoff) if handoff.handoff && handoff.direction == Direction::In => {
+                    need.summary = self.handoff_summary(handoff);
+                }
+                other => {
+                    need.summary.as_question = other.and_then(|open| self.word_question(open));
+                }
+            }
         }
         needs
+    }
+
+    fn handoff_summary(&self, exchange: &OpenExchange) -> AttentionItemSummary {
+        let OpenExchange { id, preview, .. } = exchange;
+        let who = self.handoff_sender(exchange).name();
+        let command = format!("continue {id}");
+        AttentionItemSummary::new(
+            AttentionKind::Handoff,
+            id,
+            &who,
+            preview.as_untrusted(),
+            &command,
+        )
+    }
+
+    pub(crate) fn handoff_sender(&self, OpenExchange { peer, .. }: &OpenExchange) -> HandoffSender {
+        if self.is_me(&peer.person) {
+            HandoffSender::OwnDevice(peer.label.to_string())
+        } else {
+            HandoffSender::Colleague(self.names.typeable_name(&peer.person))
+        }
     }
 
     /// Words an exchange by its question, if that is for the person or from them.
@@ -225,7 +255,7 @@ impl DeviceOverview {
             (ExchangeStep::Permit, _) if has_prompt => return None,
             _ if state == ExchangeState::AgentStopped && has_last_words => return None,
             (ExchangeStep::Reply, None) => {
-                let place = if exchange.answerable {
+                let place = if exchange.answerable || exchange.handoff {
                     ExchangePlace::Question(id)
                 } else {
                     own_conversation

@@ -24,6 +24,8 @@ pub enum AttentionKind {
     Tau,
     /// A question for the person.
     Question,
+    /// Work that a colleague, or another device of the person, hands over.
+    Handoff,
     /// A task that needs input.
     Input,
     /// The outcome of something that the person or their agent sent.
@@ -64,6 +66,7 @@ impl AttentionKind {
             Self::Contact => "contact",
             Self::Tau => "tau",
             Self::Question => "question",
+            Self::Handoff => "handoff",
             Self::Input => "input",
             Self::Result => "result",
             Self::Answer => "answer",

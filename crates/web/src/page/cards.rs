@@ -48,6 +48,7 @@ fn card(overview: &DeviceOverview, need: AttentionItem<'_>) -> WebCard {
         AttentionItem::Exchange(need) => {
             let word = match summary.kind {
                 AttentionKind::Question => "Question",
+                AttentionKind::Handoff => "Handoff",
                 AttentionKind::Input => "Needs input",
                 AttentionKind::Result => "Result",
                 AttentionKind::Answer => "Answer",

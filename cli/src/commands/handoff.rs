@@ -1,0 +1,277 @@
+//! `messaging handoff`.
+//! Spec: §11 "Handoffs"
+
+mod recipient;
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use messaging_actions::handoff::{BUNDLE_FILE, HandoffManifest, MANIFEST_FILE};
+use messaging_actions::workers::{current_folder, run_blocking};
+use messaging_client::files::{Outgoing, Source};
+use messaging_core::code::Code;
+use messaging_core::file::DEFAULT_MAX_BYTES;
+use messaging_ipc::call;
+use messaging_ipc::methods::msg::{self, FileRoute};
+use messaging_ipc::scalars::{List, Metadata};
+use messaging_ipc::shapes::{Part, REPLY_EXTENSION};
+use messaging_transcripts::HandoffDialogue;
+use messaging_worker::{handoff, worktrees};
+use messaging_worktree::repository::Repository;
+use messaging_worktree::{BundleOptions, OutgoingWork, PushFinding};
+use serde_json::json;
+
+use self::recipient::HandoffRecipient;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::handoff::conversation::{self, ChosenDialogue};
+use crate::handoff::preview::HandoffPreview;
+use crate::handoff::{files as handoff_files, step_error};
+use crate::input::body::{self, TextPurpose};
+use crate::mail::answering::input::{UNKNOWN_KEY, ask_menu};
+use crate::mail::files;
+use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::outcome::report_send;
+use crate::mail::sending::single_result;
+use crate::terminal::prompt;
+use crate::terminal::render::CliOutput;
+use crate::terminal::render::question::render_section;
+use crate::terminal::screen::OutputSettings;
+
+const DEFAULT_NOTE: &str = "Please continue this work.";
+/// How many of the files that stay behind are named.
+const MOST_NAMES: usize = 100;
+
+/// Hand a conversation and its code to a colleague, or to your other computer
+///
+/// Sends your newest Claude Code or Codex conversation in this checkout, with your unpushed commits and uncommitted
+/// changes. You see all of it first, and your checkout stays as it is. The recipient runs `messaging continue`.
+///
+/// The conversation has what you and the agent said, and the names of its edits and commands. Of the tools' results,
+/// only the end of the last test or build is sent. Ignored files stay behind.
+///
+/// An agent can hand over only its own conversation. If that is for a colleague, it waits for `messaging allow`.
+///
+/// Examples:
+///   messaging handoff bob "Refunds still fail. I am off until Monday."
+///   messaging handoff me@server
+///
+/// See also: messaging continue, messaging withdraw
+#[derive(Debug, clap::Args)]
+#[command(verbatim_doc_comment)]
+pub(crate) struct HandoffArgs {
+    /// A colleague, or me@DEVICE
+    #[arg(value_name = "TO")]
+    to: String,
+    /// What the recipient should know
+    #[arg(value_name = "NOTE", allow_hyphen_values = true)]
+    note: Option<String>,
+    /// The harness's id of the conversation [default: the newest in this checkout]
+    #[arg(long, value_name = "ID")]
+    conversation: Option<String>,
+    /// Send only the code and the note
+    #[arg(long, conflicts_with = "conversation")]
+    no_conversation: bool,
+}
+
+/// A handoff that is ready to be shown and sent.
+struct PreparedHandoff {
+    manifest: HandoffManifest,
+    work: OutgoingWork,
+    findings: Vec<PushFinding>,
+}
+
+impl HandoffArgs {
+    pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let is_agent = context.caller().is_agent();
+        let repository = Repository::containing(&current_folder()).map_err(|error| {
+            CliError::usage(
+                error.to_string().trim_end_matches('.').to_owned(),
+                "run it in the checkout that has the work.",
+            )
+        })?;
+        let recipient = HandoffRecipient::find(context, &self.to).await?;
+        let may_skip_preview = context.globals.yes && recipient.is_own_confirmed_device;
+        if !is_agent && !may_skip_preview && !prompt::can_ask() {
+            return Err(CliError::usage(
+                "you must see a handoff in a terminal before it leaves",
+                "run the command in your own terminal. For your own device, --yes is enough.",
+            ));
+        }
+        let note = match self.note.clone() {
+            Some(note) => {
+                body::read_chat_text(context, Some(note), TextPurpose::AgentMessage).await?
+            }
+            None => DEFAULT_NOTE.to_owned(),
+        };
+
+        let dialogue = match self.choose_dialogue(context, repository.root()).await? {
+            ChosenDialogue::Found(dialogue) => Some(dialogue),
+            ChosenDialogue::Missing => None,
+            ChosenDialogue::Declined => return Ok(not_sent()),
+        };
+        let (_folder, bundle) = handoff_files::create_folder(context)?;
+        let place = context.socket_location()?;
+        let (path, text) = (bundle.clone(), note.clone());
+        let prepare = run_blocking(move || prepare(&place, &repository, dialogue, &text, &path));
+        let prepared = context
+            .with_progress("collecting the work", prepare)
+            .await
+            .map_err(step_error("hand the work over"))?;
+        if prepared.manifest.dialogue.is_none()
+            && !self.no_conversation
+            && !confirm_code_alone(context).await?
+        {
+            return Ok(not_sent());
+        }
+
+        match (is_agent, prepared.findings.first()) {
+            (true, Some(finding)) if !recipient.is_own_person => {
+                let why = format!(
+                    "your person must hand this over, because it may have {}",
+                    finding.what
+                );
+                return Err(CliError::new(Code::Forbidden, why)
+                    .with_remedy("ask them to run `messaging handoff` in a terminal."));
+            }
+            (true, _) => {}
+            (false, _)
+                if !review(context, &prepared, &note, &recipient.name, may_skip_preview)
+                    .await? =>
+            {
+                return Ok(not_sent());
+            }
+            (false, _) => {}
+        }
+        send(context, &recipient, &prepared.manifest, note, &bundle).await
+    }
+
+    async fn choose_dialogue(
+        &self,
+        context: &CliContext,
+        root: &Path,
+    ) -> Result<ChosenDialogue, CliError> {
+        match (&self.conversation, context.caller().is_agent()) {
+            _ if self.no_conversation => Ok(ChosenDialogue::Missing),
+            (Some(_), true) => Err(CliError::new(
+                Code::Forbidden,
+                "an agent can hand over only its own conversation",
+            )
+            .with_remedy("omit --conversation.")),
+            (None, true) => conversation::of_agent(context, root),
+            (id, false) => conversation::of_person(context, root, id.as_deref()).await,
+        }
+    }
+}
+
+fn not_sent() -> CliOutput {
+    CliOutput { text: "Nothing was sent.\n".to_owned(), ..CliOutput::declined() }
+}
+
+/// Bundles the work, and searches all that would leave.
+fn prepare(
+    place: &messaging_client::Place,
+    repository: &Repository,
+    dialogue: Option<HandoffDialogue>,
+    note: &str,
+    bundle: &Path,
+) -> io::Result<PreparedHandoff> {
+    let options = BundleOptions {
+        private_names: &handoff::private_names(),
+        edited: &dialogue.as_ref().map(HandoffDialogue::edited_files).unwrap_or_default(),
+        max_bytes: DEFAULT_MAX_BYTES,
+    };
+    let work = OutgoingWork::collect(&worktrees(place), repository.root(), &options)?;
+    work.write_bundle(bundle)?;
+
+    // Without the labels, a line that was pasted from a private file matches that file's line.
+    let said = dialogue.iter().flat_map(HandoffDialogue::texts).collect::<Vec<_>>().join("\n");
+    let findings = work.find_leaks(&[("the note", note), ("the conversation", &said)])?;
+    let manifest = HandoffManifest {
+        repository: repository.name(),
+        root_commit: work.root_commit()?,
+        branch: work.branch.clone(),
+        left_behind: work.left_behind.iter().take(MOST_NAMES).cloned().collect(),
+        dialogue,
+    };
+    Ok(PreparedHandoff { manifest, work, findings })
+}
+
+async fn confirm_code_alone(context: &CliContext) -> Result<bool, CliError> {
+    const MISSING: &str = "no conversation of Claude Code or Codex in this checkout can be read";
+    if context.caller().is_agent() || context.globals.yes || !prompt::can_ask() {
+        return Err(CliError::new(Code::NotFound, MISSING)
+            .with_remedy("add --no-conversation to send the code and the note alone."));
+    }
+    prompt::confirm(&format!("Send the code and the note alone, because {MISSING}.")).await
+}
+
+/// Shows what would leave, and returns whether the person sends it.
+async fn review(
+    context: &CliContext,
+    PreparedHandoff { manifest, work, findings }: &PreparedHandoff,
+    note: &str,
+    recipient: &str,
+    is_confirmed: bool,
+) -> Result<bool, CliError> {
+    let preview = HandoffPreview { manifest, note, contents: &work.contents };
+    let mut text = preview.render_for_sender(recipient);
+    for finding in findings {
+        text += &render_section(&OutputSettings::for_questions(), "Warning:", &finding.sentence);
+    }
+    if is_confirmed {
+        context.print_note(text.trim_end());
+        return Ok(true);
+    }
+
+    context.print_to_stderr(&text);
+    let send = if findings.is_empty() { "send" } else { "send anyway" };
+    let menu = format!("[s] {send}   [m] read all that leaves   [n] cancel");
+    loop {
+        match ask_menu(&menu).await?.unwrap_or_default().to_ascii_lowercase().as_str() {
+            "s" | "send" => return Ok(true),
+            "m" => preview.page(context, "You", work.patches()),
+            "" | "n" | "cancel" => return Ok(false),
+            _ => context.print_to_stderr(UNKNOWN_KEY),
+        }
+    }
+}
+
+async fn send(
+    context: &CliContext,
+    recipient: &HandoffRecipient,
+    manifest: &HandoffManifest,
+    note: String,
+    bundle: &Path,
+) -> Result<CliOutput, CliError> {
+    let link = context.connect().await?;
+    let key = CliMailbox::of(context, None)?.open(&link).await?;
+    let sources = [
+        (MANIFEST_FILE, Source::Bytes(json!(manifest).to_string().into_bytes())),
+        (BUNDLE_FILE, Source::File(File::open(bundle).map_err(step_error("read the bundle"))?)),
+    ];
+    let outgoing =
+        sources.map(|(name, source)| Outgoing { name: name.to_owned(), media_type: None, source });
+    let route = FileRoute { to: Some(recipient.target.clone()), ..FileRoute::default() };
+    let stored = files::store(context, &link, outgoing.into(), &route).await?;
+
+    let parts = [Part::text(note)].into_iter().chain(stored.iter().map(Part::stored));
+    let mark = (REPLY_EXTENSION.to_owned(), json!({"required": false, "handoff": true}));
+    let metadata = Metadata::parse([mark].into_iter().collect());
+    let message = msg::Send {
+        metadata: Some(metadata.map_err(|rule| CliError::new(Code::Internal, rule.0))?),
+        ..msg::Send::new(key, recipient.target.clone(), List::new(parts.collect())?)
+    };
+    let sent = link.call::<call::MsgSend>(&message).await;
+    let result = single_result(files::finish_uploads(context, stored, sent).await?)?;
+
+    let name = &recipient.name;
+    if result.waiting.is_some() || result.stage.is_final() {
+        return Ok(report_send(&result, name, crate::exit::CliExitCode::Done, false));
+    }
+    let text = format!("Handed over to {name}, as {}.\n", result.envelope_id);
+    Ok(CliOutput::of(&result, text).with_note(format!(
+        "Next: {name} runs `messaging continue`. `messaging status` shows when that has happened."
+    )))
+}

@@ -88,7 +88,7 @@ async fn serve(context: &CliContext) -> Result<CliOutput, CliError> {
 }
 
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
-    let offers = OffersFile::read(&context.home()?)?;
+    let offers = OffersFile::read_added(&context.home()?)?;
     let link = context.connect().await?;
     let sessions = link.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let empty_message = "This device has no offers. Create one with `messaging offer add`.";

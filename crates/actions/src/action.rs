@@ -26,6 +26,8 @@ pub enum UserAction {
     Instruct(Ulid),
     /// Has a model draft the answer to a question. Without the sentence that the person has confirmed, it returns that.
     Draft(Ulid, Option<String>),
+    /// Has a worker do a task in a copy of its agent's checkout. Without the confirmed sentence, it returns that.
+    Copy(Ulid, Option<String>),
     /// Sends a held message as it is.
     SendHeld(Ulid),
     DiscardHeld(Ulid),

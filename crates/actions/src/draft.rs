@@ -26,12 +26,12 @@ pub struct DraftRequest {
     pub can_draft: bool,
 }
 
-/// How far a view's action has brought a draft.
+/// How far a view's action has brought a draft or a copy.
 #[derive(Debug)]
 pub enum DraftOutcome {
     /// The person has to confirm this sentence first.
     Ask(String),
-    /// The draft waits, as this text reports.
+    /// The draft waits, or the copy runs, as this text reports.
     Done(String),
 }
 

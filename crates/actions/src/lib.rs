@@ -11,7 +11,8 @@
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
 //! question. [`offer_result`] makes another device's result fit for them. [`namesakes`] chooses among workers of one name.
-//! [`draft`] has a model draft the answer to a colleague. [`handoff`] describes work that is handed over.
+//! [`draft`] has a model draft the answer to a colleague, and [`copy`] has a worker do their task.
+//! [`handoff`] describes work that is handed over.
 //! # Wording
 //! [`text`], [`time`], [`names`], [`spelling`], [`chat_text`] and [`wording`] format what is shown. [`permission`] lists what a
 //! permission prompt shows, in the notation of [`lossless_text`].
@@ -22,6 +23,7 @@ pub mod action;
 pub mod calls;
 pub mod chat_text;
 pub mod content;
+pub mod copy;
 pub mod detail;
 pub mod draft;
 pub mod exchange;

@@ -76,7 +76,7 @@ impl LocalOverviewSource {
     pub(crate) fn add_offers(&self, overview: &mut DeviceOverview) {
         if !overview.requests.is_empty() {
             // An unreadable file runs no offer, and `doctor` reports it.
-            overview.offers = OffersFile::read(&self.home).unwrap_or_default().offers;
+            overview.offers = OffersFile::read_added(&self.home).unwrap_or_default().offers;
         }
     }
 }

@@ -48,19 +48,24 @@ pub fn complete_answer_preview(answer: Answer, preview: &AnswerPreview) -> Strin
 
 /// Asks whether an offer may start a worker for one task.
 pub fn offer_question(sender: &str, offer: &OfferConfig) -> String {
-    let folder = crate::spelling::abbreviate_home_paths(&offer.cwd.to_string_lossy());
-    let (place, results) = if offer.worktree {
-        ("its own worktree of", "output and patch go")
-    } else {
-        ("the folder", "output goes")
-    };
-    let limit = match offer.limit_seconds.div_ceil(60) {
+    worker_question(sender, &offer.cwd, offer.worktree, offer.limit_seconds)
+}
+
+pub(crate) fn worker_question(
+    sender: &str,
+    folder: &std::path::Path,
+    has_worktree: bool,
+    limit_seconds: u64,
+) -> String {
+    let folder = crate::spelling::abbreviate_home_paths(&folder.to_string_lossy());
+    let place = if has_worktree { "its own worktree of" } else { "the folder" };
+    let limit = match limit_seconds.div_ceil(60) {
         minutes if minutes % 60 == 0 => count_with_noun(minutes / 60, "hour"),
         minutes => count_with_noun(minutes, "minute"),
     };
     format!(
         "{sender}'s text becomes the prompt of a worker in {place} {folder}, for up to {limit}. It can \
-        read and run whatever your harness allows. Its {results} to {sender} without your review."
+        read and run whatever your harness allows. You review its result, unless you let your agents write to {sender} unseen."
     )
 }
 

@@ -287,6 +287,7 @@ mod tests {
                 "approver.set",
                 "offer.set",
                 "offer.remove",
+                "offer.copy",
                 "offer.tasks",
                 "web.reload",
                 "web.pair",

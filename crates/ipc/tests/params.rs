@@ -93,6 +93,7 @@ fn example(method: Method) -> Value {
             json!({"offerKey": key, "name": "tests", "devices": [MACHINE], "agents": true, "max": 2})
         }
         OfferRemove => json!({"name": "tests"}),
+        OfferCopy => json!({"id": ULID, "offerKey": key, "name": "shop-copy"}),
         OfferTasks => json!({"key": key}),
         WebReload | WebPair | WebList | WebSubscriptions => json!({}),
         WebRemove => json!({"name": "phone"}),

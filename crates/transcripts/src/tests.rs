@@ -4,6 +4,7 @@ mod authors;
 mod computer;
 mod edit_tools;
 mod generated;
+mod handoffs;
 mod history;
 mod passages;
 mod places;

@@ -398,6 +398,7 @@ impl TuiApp {
                 | UserAction::SendHeld(id)
                 | UserAction::DiscardHeld(id)
                 | UserAction::Draft(id, _)
+                | UserAction::Copy(id, _)
                 | UserAction::Allow(id, _)
                 | UserAction::AllowAlways(id),
             ..
@@ -443,6 +444,7 @@ impl TuiApp {
             }
             UserAction::Preview(..) => "Not answered",
             UserAction::Draft(..) => "No draft",
+            UserAction::Copy(..) => "No copy",
             // The mark-as-read action is sent again with the next update.
             UserAction::ReadRoom(..)
             | UserAction::ReadLines(..)

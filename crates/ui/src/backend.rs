@@ -6,6 +6,7 @@ use std::time::Duration;
 use messaging_actions::action::{AttachmentSource, UserAction};
 use messaging_actions::calls::{self, ActionError, INVALID, check_limit};
 use messaging_actions::content::{self, ContentRequest, LoadedContent, MessageBodyCache};
+use messaging_actions::copy;
 use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::feed::OverviewFeed;
 use messaging_actions::names::DisplayNames;
@@ -287,8 +288,12 @@ impl TuiActionRunner {
                 String::new()
             }
             UserAction::Draft(id, confirmed) => {
-                self.start_draft(client.clone(), *id, confirmed.clone());
+                self.start_model(client.clone(), UserAction::Draft, *id, confirmed.clone());
                 confirmed.as_ref().map_or("", |_| "Drafting the answer…").to_owned()
+            }
+            UserAction::Copy(id, confirmed) => {
+                self.start_model(client.clone(), UserAction::Copy, *id, confirmed.clone());
+                confirmed.as_ref().map_or("", |_| "Starting the worker…").to_owned()
             }
             UserAction::Jump(pane) => workers::focus_tmux_pane(pane)?,
             UserAction::Save(source, folder) => {
@@ -343,19 +348,28 @@ impl TuiActionRunner {
         });
     }
 
-    /// Runs a draft beside the other actions. Quitting does not wait for it, and stops its model.
-    fn start_draft(&self, client: Client, id: Ulid, confirmed: Option<String>) {
+    /// Runs a draft, or starts a copy, beside the other actions. Quitting does not wait for it, and stops a draft's model.
+    fn start_model(
+        &self,
+        client: Client,
+        to_action: fn(Ulid, Option<String>) -> UserAction,
+        id: Ulid,
+        confirmed: Option<String>,
+    ) {
         let AttachmentSaver { place, updates, .. } = self.saver.clone();
         tokio::spawn(async move {
-            let outcome = draft::confirm_and_run(&client, &place, id, confirmed.as_deref()).await;
-            let action = UserAction::Draft(id, confirmed);
+            let action = to_action(id, confirmed.clone());
+            let outcome = match action {
+                UserAction::Copy(..) => {
+                    copy::confirm_and_start(&client, &place, id, confirmed.as_deref()).await
+                }
+                _ => draft::confirm_and_run(&client, &place, id, confirmed.as_deref()).await,
+            };
             let _ = updates.send(match outcome {
                 Ok(DraftOutcome::Done(text)) => TuiBackendUpdate::Done(text),
-                Ok(DraftOutcome::Ask(question)) => TuiBackendUpdate::Ask(
-                    action,
-                    question.clone(),
-                    UserAction::Draft(id, Some(question)),
-                ),
+                Ok(DraftOutcome::Ask(question)) => {
+                    TuiBackendUpdate::Ask(action, question.clone(), to_action(id, Some(question)))
+                }
                 Err(ActionError { why, .. }) => TuiBackendUpdate::Failed(action, why.into_owned()),
             });
         });

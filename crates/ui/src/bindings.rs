@@ -132,7 +132,7 @@ fn bind_choice(choice: DetailChoice, warnings: &[&str]) -> Option<KeyBinding> {
         UserAction::Answer(_, Answer::Block) => 'b',
         UserAction::Instruct(_) => 'O',
         UserAction::Draft(..) => 'f',
-        UserAction::Cancel(_) => 'c',
+        UserAction::Copy(..) | UserAction::Cancel(_) => 'c',
         UserAction::Stop(_) => 'x',
         UserAction::Send(MessageDestination::Task(_), _) => 't',
         UserAction::Send(MessageDestination::Agent { task: Some(_), .. }, _) => 'r',
@@ -147,7 +147,7 @@ fn bind_choice(choice: DetailChoice, warnings: &[&str]) -> Option<KeyBinding> {
         UserAction::Answer(id, answer) if question.is_none() => {
             KeyAction::Run(UserAction::Preview(id, answer))
         }
-        UserAction::Draft(..) => KeyAction::Run(action),
+        UserAction::Draft(..) | UserAction::Copy(..) => KeyAction::Run(action),
         UserAction::AnswerQuestions(id, _) => {
             KeyAction::Type(question?, InputBoxPurpose::Answers(id))
         }

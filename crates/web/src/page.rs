@@ -23,6 +23,7 @@ use std::sync::Arc;
 use messaging_actions::action::{MessageDestination, UserAction};
 use messaging_actions::calls::{self, ActionError};
 use messaging_actions::content::{ConversationRef, MessageBodyCache};
+use messaging_actions::copy;
 use messaging_actions::draft::{self, DraftOutcome};
 use messaging_actions::local::LocalOverviewSource;
 use messaging_actions::names::DisplayNames;
@@ -97,6 +98,8 @@ pub enum WebAction {
     Act(Ulid),
     /// Has a model draft the answer to a question, once the person has confirmed the sentence that describes it.
     Draft(Ulid, Option<String>),
+    /// Has a worker do a task in a copy, once the person has confirmed the sentence that describes it.
+    Copy(Ulid, Option<String>),
     /// Sends a held message as it is.
     SendHeld(Ulid),
     /// Sends the text in place of a held message's.
@@ -222,14 +225,11 @@ impl WebActionRequest {
             }
             WebAction::Draft(id, confirmed) => {
                 let outcome = draft::confirm_and_run(client, &place, id, confirmed.as_deref());
-                return Ok(match outcome.await? {
-                    DraftOutcome::Done(text) => WebActionResponse::Done(text),
-                    DraftOutcome::Ask(question) => {
-                        let action = WebAction::Draft(id, Some(question.clone()));
-                        let button = WebButton::new("Draft", action, WebColorTone::Good);
-                        WebActionResponse::Ask(button.with_confirmation(question))
-                    }
-                });
+                return Ok(respond(outcome.await?, "Draft", |it| WebAction::Draft(id, it)));
+            }
+            WebAction::Copy(id, confirmed) => {
+                let outcome = copy::confirm_and_start(client, &place, id, confirmed.as_deref());
+                return Ok(respond(outcome.await?, "Start", |it| WebAction::Copy(id, it)));
             }
             WebAction::Allow(id) => {
                 UserAction::Allow(id, answer_confirmation(client, id, true).await?)
@@ -480,4 +480,20 @@ struct WebDetailView {
     more_unread: bool,
     /// The message that a search has found.
     hit: Option<Ulid>,
+}
+
+/// Reports a draft or a copy, or offers the button that confirms it.
+fn respond(
+    outcome: DraftOutcome,
+    label: &'static str,
+    to_action: impl Fn(Option<String>) -> WebAction,
+) -> WebActionResponse {
+    match outcome {
+        DraftOutcome::Done(text) => WebActionResponse::Done(text),
+        DraftOutcome::Ask(question) => {
+            let button =
+                WebButton::new(label, to_action(Some(question.clone())), WebColorTone::Good);
+            WebActionResponse::Ask(button.with_confirmation(question))
+        }
+    }
 }

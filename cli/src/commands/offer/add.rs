@@ -89,7 +89,7 @@ impl OfferAddArgs {
         let home = context.home()?;
         let name = self.name.clone();
         let preset = self.harness;
-        let existing_offers = OffersFile::read(&home)?.offers;
+        let existing_offers = OffersFile::read_added(&home)?.offers;
         if name.as_str().len() > NAME_CHARS {
             return Err(CliError::usage("the name is too long", "use at most 40 characters."));
         }
@@ -216,6 +216,7 @@ impl OfferAddArgs {
             from: requesters,
             agents: self.agents,
             max: self.max,
+            copied_at: None,
         };
         Ok((offer, warnings))
     }

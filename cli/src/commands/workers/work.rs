@@ -12,7 +12,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::call;
 use messaging_ipc::methods::task;
 use messaging_ipc::scalars::Target;
-use messaging_ipc::shapes::{TaskRecord, TaskRole, Worker};
+use messaging_ipc::shapes::{TaskListItem, TaskRecord, TaskRole, Worker};
 use messaging_worker::{WorkerRunRecord, Worktree, failure_description, worktrees};
 
 use super::review::{given_or_only_worker, untrusted_cause_error};
@@ -231,11 +231,20 @@ async fn last_task_for(
             Target::Agent(address) => address,
             _ => return Err(no_task_error()),
         };
-    let tasks = item::list_mailbox_tasks(&caller.link, &caller.key, 100).await?;
-    let requested_tasks = tasks
-        .iter()
-        .filter(|task| task.role == TaskRole::Requester && item::is_task_peer(task, &address));
+    let tasks = list_requested_tasks(caller).await?;
+    let requested_tasks = tasks.iter().filter(|task| item::is_task_peer(task, &address));
     requested_tasks.map(|task| task.id).max().ok_or_else(no_task_error)
+}
+
+/// Lists the tasks that the caller gave. A person also gets those of their agents.
+async fn list_requested_tasks(caller: &WorkerApiClient<'_>) -> Result<Vec<TaskListItem>, CliError> {
+    let mut tasks = if caller.link.caller().is_agent() {
+        item::list_mailbox_tasks(&caller.link, &caller.key, 100).await?
+    } else {
+        item::list_all_agents_tasks(&caller.link, &[]).await?
+    };
+    tasks.retain(|task| task.role == TaskRole::Requester);
+    Ok(tasks)
 }
 
 /// Reads a task, and the others that its worker has done.
@@ -246,13 +255,18 @@ async fn fetch_offer_results(
     let fetch_task = async |task_id| -> Result<TaskRecord, CliError> {
         let get_params =
             task::Get { key: caller.key.clone(), task_id, role: Some(TaskRole::Requester) };
-        Ok(caller.link.call::<call::TaskGet>(&get_params).await?.task)
+        match caller.link.call::<call::TaskGet>(&get_params).await {
+            Err(fault) if item::should_search_all_agents(&caller.link, &fault) => {
+                Ok(caller.link.call::<call::AgentsTask>(&task::GetAny { task_id }).await?.task)
+            }
+            found => Ok(found?.task),
+        }
     };
     let chosen_task = fetch_task(id).await?;
 
     let mut related_tasks = Vec::new();
-    for task in item::list_mailbox_tasks(&caller.link, &caller.key, 100).await? {
-        if task.role == TaskRole::Requester && task.context_id == chosen_task.context_id {
+    for task in list_requested_tasks(caller).await? {
+        if task.context_id == chosen_task.context_id {
             related_tasks.push(fetch_task(task.id).await?);
         }
     }

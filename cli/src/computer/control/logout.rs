@@ -55,7 +55,7 @@ pub(crate) async fn offer_lingering(context: &CliContext) {
 }
 
 fn hosted_services(home: &Path) -> Vec<&'static str> {
-    let offers = messaging_worker::offer::OffersFile::read(home);
+    let offers = messaging_worker::offer::OffersFile::read_added(home);
     let service_states = [
         (HostedRelayConfig::read(home).is_some(), "your team's relay"),
         (home.join("web/settings.json").exists(), "the phone's page"),

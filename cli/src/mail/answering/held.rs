@@ -1,6 +1,7 @@
 //! Shows a held message or a draft, and lets the person send, edit or discard it.
 //! Spec: §11 "Held messages"
 
+use std::borrow::Borrow as _;
 use std::path::Path;
 
 use messaging_actions::detail::{held_message, send_grant_hint};
@@ -12,6 +13,8 @@ use messaging_ipc::call;
 use messaging_ipc::methods::answer::AnswerText;
 use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, GetRequest, RequestText};
 use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
+
+use messaging_worker::offer::revise_result;
 
 use super::input::{self, UNKNOWN_KEY};
 use crate::context::{CliContext, DaemonLink};
@@ -81,6 +84,7 @@ impl HeldMessage {
     pub(crate) fn show(&self, context: &CliContext) {
         let Self { summary, recipient, .. } = self;
         let heading = match summary.hold.cause {
+            _ if self.content.task.is_some() => format!("The worker's result for {recipient}:"),
             Some(HoldCause::Draft) => format!("The draft for {recipient}:"),
             Some(HoldCause::AfterDenial) => format!(
                 "After you denied their request, your agent {} wrote to {recipient}:",
@@ -109,6 +113,7 @@ impl HeldMessage {
         let menu = [
             Some("[s] send"),
             (!original.is_empty()).then_some("[e] edit"),
+            self.content.task.map(|_| "[c] ask for a change"),
             self.content.handoff.then_some("[m] read all of it"),
             (!self.content.files.is_empty()).then_some("[f] save the files"),
             Some("[x] discard"),
@@ -147,6 +152,13 @@ impl HeldMessage {
                         self.show(context);
                     }
                 }
+                "c" if self.content.task.is_some() => match self.ask_for_change(context).await {
+                    Ok(Some(output)) => break HeldDecision::Later(output),
+                    Ok(None) => {}
+                    Err(fault) => {
+                        input::report(context, "The worker did not start", &fault.message)
+                    }
+                },
                 "m" if self.content.handoff => self.show_handoff(context, true).await,
                 "f" if !self.content.files.is_empty() => {
                     let folder = format!("messaging-{}", self.id());
@@ -164,6 +176,33 @@ impl HeldMessage {
         };
         kept.inspect(UnsentAnswer::delete);
         Ok(decision)
+    }
+
+    /// Continues the worker whose result this is. Returns `None` if the person types nothing.
+    async fn ask_for_change(&self, context: &CliContext) -> Result<Option<CliOutput>, CliError> {
+        context.print_to_stderr("What should the worker change? (An empty line ends it.)\n");
+        let instruction = prompt::editor::read_paragraphs(String::new()).await?;
+        let Some(task) = self.content.task.filter(|_| !instruction.trim().is_empty()) else {
+            return Ok(None);
+        };
+        let place = context.socket_location()?;
+        let link = context.connect().await?;
+        let worker = revise_result(
+            link.borrow(),
+            &place,
+            &self.summary.agent,
+            &task,
+            &self.summary.id,
+            instruction,
+        )
+        .await;
+        let worker = worker.map_err(|why| CliError::new(why.code, why.message))?;
+        let text =
+            format!("{worker} goes on. Its new result will wait for you in `messaging allow`.");
+        Ok(Some(CliOutput::of(
+            &serde_json::json!({"worker": worker}),
+            context.screen.wrap(&text) + "\n",
+        )))
     }
 
     /// Sends it, with `edit` in place of its text.

@@ -14,6 +14,8 @@ pub(super) struct RequestMenu {
     pub(super) has_separate_session: bool,
     /// What a draft would do.
     pub(super) draft: Option<String>,
+    /// What a worker in a copy would do.
+    pub(super) copy: Option<String>,
     pub(super) can_write: bool,
     pub(super) can_deny: bool,
     pub(super) has_given_answer: bool,
@@ -37,6 +39,7 @@ impl RequestMenu {
         ];
         let rows = [
             shown_to.map(|agent| format!("[s] show it to {agent}")),
+            self.copy.as_ref().map(|copy| format!("[c] {copy}")),
             draft.map(|draft| format!("[d] {draft}")),
             join_offered(&own_answer),
             agent.map(|agent| format!("[a] hand it to {agent}, which may act on it")),
@@ -82,6 +85,7 @@ mod tests {
         assert_eq!(keys(for_shop()), "wanE");
         assert_eq!(keys(RequestMenu { is_reply: true, ..for_shop() }), "swanE");
         assert_eq!(keys(RequestMenu { has_separate_session: true, ..for_shop() }), "dwanE");
+        assert_eq!(keys(RequestMenu { copy: Some(String::new()), ..for_shop() }), "cwanE");
         assert_eq!(keys(RequestMenu { can_write: false, ..for_shop() }), "anE");
         assert_eq!(keys(RequestMenu { agent: None, ..for_shop() }), "wnE");
     }

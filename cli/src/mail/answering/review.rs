@@ -5,13 +5,14 @@
 
 use std::borrow::Borrow as _;
 
-use messaging_actions::draft::{self, DraftRequest};
-use messaging_actions::wording;
+use messaging_actions::draft::{self, DraftOutcome, DraftRequest};
+use messaging_actions::{copy, wording};
 use messaging_core::code::Code;
 use messaging_draft::DraftPlan;
 use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::methods::held::DraftBasis;
 use messaging_transcripts::ChangeStory;
+use serde_json::json;
 
 use super::earlier::GivenAnswer;
 use super::held::{HeldDecision, HeldMessage};
@@ -38,6 +39,8 @@ struct AnswerSources {
     story: Option<ChangeStory>,
     given: Option<GivenAnswer>,
     plan: Option<DraftPlan>,
+    /// What a worker in a copy would do.
+    copy: Option<String>,
 }
 
 /// Shows the request, and then the person's `text`, the answer that waits for it, or else the menu.
@@ -67,7 +70,7 @@ pub(crate) async fn run(
         return Ok(held.review(context).await?.into_output());
     }
 
-    let AnswerSources { story, given, plan } = find_sources(context, question, basis).await?;
+    let AnswerSources { story, given, plan, copy } = find_sources(context, question, basis).await?;
     let quote = render_quote(&screen, question, story.as_ref());
     context.print_to_stderr(&quote);
     let given_text = given.as_ref().map(|given| given.render(&screen) + "\n").unwrap_or_default();
@@ -89,6 +92,7 @@ pub(crate) async fn run(
 
     let menu = RequestMenu {
         draft: plan.as_ref().map(DraftPlan::describe),
+        copy,
         has_given_answer: given.is_some(),
         has_conversation: page.is_some(),
         ..question.menu()
@@ -111,6 +115,7 @@ pub(crate) async fn run(
                 return question.give_to_agent(context, false).await;
             }
             ("d", Some(plan), _) => review_draft(context, question, plan).await?,
+            ("c", ..) if menu.copy.is_some() => start_copy(context, question).await?,
             ("a", ..) if menu.agent.is_some() => {
                 if prompt::confirm(wording::ACT).await? {
                     return question.give_to_agent(context, true).await;
@@ -170,6 +175,9 @@ async fn find_sources(
     let request = DraftRequest::fetch(link.borrow(), &place, question.exchange.id).await?;
     let DraftRequest { question: asked, environment, can_draft } = request;
 
+    if question.exchange.task_id.is_some() && question.menu().agent.is_some() {
+        found.copy = asked.agent.as_ref().map(copy::describe);
+    }
     if basis == DraftBasis::PrivateWork {
         found.story = sources::find(context, asked.clone())
             .await
@@ -226,6 +234,37 @@ async fn review_draft(
         }
         decision => Some(decision.into_output()),
     })
+}
+
+/// Starts a worker in a copy, after one question. Returns `None` if the person has to choose again.
+async fn start_copy(
+    context: &CliContext,
+    question: &WaitingQuestion,
+) -> Result<Option<CliOutput>, CliError> {
+    let link = context.connect().await?;
+    let place = context.socket_location()?;
+    let mut confirmed = None;
+    loop {
+        let id = question.exchange.id;
+        let step = copy::confirm_and_start(link.borrow(), &place, id, confirmed.as_deref());
+        match context.with_progress("preparing the copy", step).await {
+            Ok(DraftOutcome::Ask(sentence)) if prompt::confirm(&sentence).await? => {
+                confirmed = Some(sentence);
+            }
+            Ok(DraftOutcome::Ask(_)) => return Ok(None),
+            Ok(DraftOutcome::Done(text)) => {
+                return Ok(Some(CliOutput::of(
+                    &json!({"id": id}),
+                    context.screen.wrap(&text) + "\n",
+                )));
+            }
+            Err(error) if confirmed.is_some() => return Err(error.into()),
+            Err(error) => {
+                report(context, "No copy is possible", &error.why);
+                return Ok(None);
+            }
+        }
+    }
 }
 
 /// Offers an answer that an earlier failure has left unsent. Returns `None` if nothing was sent.

@@ -240,7 +240,12 @@ impl DeviceOverview {
                         }
                     };
                     let rest = [act.with_question(wording::ACT), deny, always, block];
-                    [first].into_iter().chain(write).chain(rest).collect()
+                    [first]
+                        .into_iter()
+                        .chain(self.copy_choice(id))
+                        .chain(write)
+                        .chain(rest)
+                        .collect()
                 }
             },
         };
@@ -336,6 +341,17 @@ impl DeviceOverview {
         let asked = &self.exchange(id).filter(|exchange| exchange.answerable)?.session;
         (asked.as_str() == MAILBOX || self.session(asked).and_then(DraftAgent::of).is_some())
             .then(|| DetailChoice::new(DRAFT, UserAction::Draft(id, None), format!("answer {id}")))
+    }
+
+    /// Offers a copy for a task with only text to an agent of Claude Code or Codex.
+    fn copy_choice(&self, id: Ulid) -> Option<DetailChoice> {
+        let task = self.exchange(id).filter(|open| open.answerable && open.task_id.is_some())?;
+        DraftAgent::of(self.session(&task.session)?)?;
+        Some(DetailChoice::new(
+            "do it in a copy",
+            UserAction::Copy(id, None),
+            format!("allow {id}"),
+        ))
     }
 
     fn offer_question(&self, held: &HeldAsk) -> Option<String> {

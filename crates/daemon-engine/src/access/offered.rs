@@ -86,6 +86,11 @@ impl Flow for OfferedTask<'_> {
             return Ok(Err(OfferTaskDenial::Wait));
         }
 
+        if let Some(copies) = OfferAccessPolicy::load(rules.view, &offer.name)?.copies {
+            let is_allowed = copies.contains(&task.id) && !rules.is_blocked(&task.peer_person)?;
+            return Ok(is_allowed.then(|| task.clone()).ok_or(OfferTaskDenial::Reject(UNLISTED)));
+        }
+
         let grants = tasks::grants(rules.view, task)?.ok_or(StoreError::Corrupt)?;
         let request = OfferRequest {
             offer,

@@ -6,6 +6,7 @@
 use messaging_core::file::StoredFile;
 use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::limits::TTL_MS;
+use messaging_core::task::TaskState;
 use messaging_ipc::methods::held::HeldOutcome;
 use messaging_ipc::scalars::List;
 use messaging_ipc::shapes::{Content, HeldAsk, HoldReasons, Part, RequestView};
@@ -45,6 +46,12 @@ impl HeldCall {
         text
     }
 
+    /// Whether it is all of a worker's result.
+    pub(crate) fn is_whole_result(&self) -> bool {
+        let Self::TaskUpdates(updates) = self else { return false };
+        updates.last().and_then(|last| last.state).is_some_and(TaskState::is_terminal)
+    }
+
     pub(crate) fn preview(&self) -> String {
         views::preview(&self.as_message())
     }
@@ -71,6 +78,7 @@ impl HeldCall {
                 (None, Some(artifact)) => &artifact.parts[..],
                 (None, None) => &[],
             },
+            Self::TaskUpdates(_) => &[],
             Self::Draft { text, .. } => return text.clone(),
         };
         parts.iter().filter_map(text_of).collect::<Vec<_>>().join("\n")
@@ -85,6 +93,7 @@ impl HeldCall {
                 (None, Some(artifact)) => &mut artifact.parts,
                 (None, None) => return false,
             },
+            Self::TaskUpdates(_) => return false,
             Self::Draft { text, .. } => {
                 new.clone_into(text);
                 return true;
@@ -97,20 +106,24 @@ impl HeldCall {
     }
 
     fn parts(&self) -> impl Iterator<Item = &Part> {
-        let lists = match self {
-            Self::Send(send) => [Some(&send.parts), None],
-            Self::TaskUpdate(update) => {
-                [update.message.as_ref(), update.artifact.as_ref().map(|artifact| &artifact.parts)]
-            }
-            Self::Draft { .. } => [None, None],
+        let (send, updates) = match self {
+            Self::Send(send) => (Some(&send.parts), &[][..]),
+            Self::TaskUpdate(update) => (None, std::slice::from_ref(&**update)),
+            Self::TaskUpdates(updates) => (None, &updates[..]),
+            Self::Draft { .. } => (None, &[][..]),
         };
-        lists.into_iter().flatten().flat_map(|parts| parts.iter())
+        let reported = updates.iter().flat_map(|update| {
+            update.message.iter().chain(update.artifact.iter().map(|artifact| &artifact.parts))
+        });
+        send.into_iter().chain(reported).flat_map(|parts| parts.iter())
     }
 
     fn as_message(&self) -> Value {
         let mut message = match self {
             Self::Send(send) => json!(send),
             Self::TaskUpdate(update) => json!(update),
+            // Our server has written all but the parts.
+            Self::TaskUpdates(_) => json!({}),
             Self::Draft { text, .. } => return json!({"parts": [{"text": text}]}),
         };
         if let Some(artifact) = message.get_mut("artifact").and_then(Value::as_object_mut) {

@@ -5,7 +5,7 @@
 //! workers. Requesters are authorized by device id, because a team admin can admit a device under
 //! any person's name.
 
-use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::ids::{MachineId, SessionName, Ulid};
 use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::methods::offer::{OfferTask, OfferTasks};
@@ -24,7 +24,7 @@ use crate::people::notices::{self, NewAlert};
 use crate::realm::RealmState;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::tasks::{self, TaskRow};
-use crate::store::{kv, workers};
+use crate::store::{held_sends, kv, workers};
 use crate::turn::ctx::TurnContext;
 
 /// How many tasks may wait for a worker.
@@ -34,6 +34,10 @@ const QUEUE: u64 = 20;
 const PER_HOUR: u64 = 30;
 const HOUR_MS: u64 = 3_600_000;
 
+/// How long a copy's task waits for its worker. The command that the person typed starts that, and may have been killed.
+const COPY_START_MS: u64 = 300_000;
+
+const NOT_STARTED: &str = "no worker was started for it; send the task again";
 const FULL: &str = "20 tasks are waiting for this offer; send the task again later";
 const DELISTED: &str = "your device may no longer use this offer";
 
@@ -50,6 +54,9 @@ pub(crate) struct OfferAccessPolicy {
     /// When the person last set it. An earlier approval was for other settings.
     #[serde(default)]
     pub(crate) set_at: Option<Ms>,
+    /// In an offer that does an agent's tasks in a copy, the tasks that the person gave it. It accepts no others.
+    #[serde(default)]
+    pub(crate) copies: Option<Vec<Ulid>>,
 }
 
 impl OfferAccessPolicy {
@@ -95,11 +102,19 @@ pub(crate) fn triage_tasks(
     for task in open_tasks {
         let offer_task = OfferTask::new(task.id, task.peer_device);
         if task.state != TaskState::Submitted {
-            if policy.allows_device(&engine.realm, &task.peer_device) {
-                offer_tasks.started.push(offer_task)
-            } else {
-                end_task(engine, cx, task, TaskState::Canceled, DELISTED)?
+            let is_allowed = match policy.copies {
+                Some(_) => engine.realm.device(&task.peer_device).is_some(),
+                None => policy.allows_device(&engine.realm, &task.peer_device),
+            };
+            if !is_allowed {
+                end_task(engine, cx, task, TaskState::Canceled, DELISTED)?;
+            } else if held_result(cx.tx, &task)?.is_none() {
+                offer_tasks.started.push(offer_task);
             }
+            continue;
+        }
+        if policy.copies.is_some() && policy.set_at < Some(cx.wall().minus(COPY_START_MS)) {
+            end_task(engine, cx, task, TaskState::Rejected, NOT_STARTED)?;
             continue;
         }
         match access::decide(&engine.rules(cx), cx, OfferedTask { offer, task: &task })? {
@@ -122,6 +137,27 @@ pub(crate) fn triage_tasks(
         }
     }
     Ok(offer_tasks)
+}
+
+/// Returns the id of a task's whole result, if that waits for the person.
+pub(crate) fn held_result(
+    view: &StoreReader<'_>,
+    task: &TaskRow,
+) -> Result<Option<Ulid>, StoreError> {
+    for held in held_sends::answers_to(view, &task.request_id)? {
+        if held_sends::call(view, &held.id)?.is_whole_result() {
+            return Ok(Some(held.id));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether a session is an offer that only the person can give tasks to. Other devices do not learn of it.
+pub(crate) fn is_for_copies(
+    view: &StoreReader<'_>,
+    session: &SessionRow,
+) -> Result<bool, StoreError> {
+    Ok(session.is_offer() && OfferAccessPolicy::load(view, &session.name)?.copies.is_some())
 }
 
 /// Ends an offer and its tasks, and stops its workers.

@@ -129,6 +129,11 @@ pub(crate) fn send_presence(
     rows.retain(|row| {
         !row.is_guest && row.tree.scope.is_none_or(|scope| scope >= WorkerScope::Own)
     });
+    for index in (0..rows.len()).rev() {
+        if super::offers::is_for_copies(cx.tx, &rows[index])? {
+            rows.remove(index);
+        }
+    }
     engine.presence.superseded = superseded_sessions(engine, cx.tx)?;
     rows.retain(|row| !engine.presence.superseded.contains(&row.name));
     let unlisted_sessions = take_unlisted(engine, cx, &mut rows)?

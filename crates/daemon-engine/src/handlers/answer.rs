@@ -197,7 +197,7 @@ pub(super) fn send_answer(
 }
 
 /// Puts a request where no agent can read it. Returns it with the session that answers: the person's mailbox, or an ended one.
-fn take_for_person(
+pub(super) fn take_for_person(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     id: &Ulid,

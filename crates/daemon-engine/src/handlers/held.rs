@@ -124,7 +124,8 @@ pub(super) fn hold(
     held_sends::put(cx.tx, &held, Some(&call))?;
 
     // A window is about to ask its person, who would be notified of a message that they have just sent.
-    if !authorship::is_windows_server(&engine.ipc, cx.tx, context.conn(), author)? {
+    let is_complete = call.is_whole_result() || !matches!(call, HeldCall::TaskUpdates(_));
+    if is_complete && !authorship::is_windows_server(&engine.ipc, cx.tx, context.conn(), author)? {
         held_messages::notify(engine, cx, &held)?;
     }
     subscriptions::emit_agent_event(&engine.ipc, cx, &author.name);
@@ -161,6 +162,7 @@ fn normalize(call: &mut HeldCall, author: &SessionRow) -> Result<(), StoreError>
             message.idempotency_key = None;
         }
         HeldCall::TaskUpdate(update) => update.key = key,
+        HeldCall::TaskUpdates(updates) => updates.iter_mut().for_each(|it| it.key = key.clone()),
         HeldCall::Draft { .. } => {}
     }
     Ok(())

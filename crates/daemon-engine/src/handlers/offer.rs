@@ -3,21 +3,28 @@
 
 use messaging_core::code::Code;
 use messaging_ipc::methods::consent::Answer;
-use messaging_ipc::methods::offer::{ListOfferTasks, OfferSet, OfferTasks, RemoveOffer, SetOffer};
-use messaging_ipc::shapes::{Approved, Done};
+use messaging_ipc::methods::exchange::ExchangeState;
+use messaging_ipc::methods::offer::{
+    CopyTask, ListOfferTasks, OfferSet, OfferTask, OfferTasks, RemoveOffer, SetOffer,
+};
+use messaging_ipc::shapes::{Approved, Done, TaskRole};
+use messaging_store::StoreError;
 
 use super::worker::refuse_under_host;
-use super::{HandlerResponse, HandlerResult, IpcCallContext, not_found, unknown_name};
+use super::{HandlerResponse, HandlerResult, IpcCallContext, answer, not_found, unknown_name};
 use crate::access;
 use crate::access::offered::AllowedTask;
 use crate::agents::offers::{self, OfferAccessPolicy};
+use crate::agents::{held_messages, withholding};
 use crate::clients::sessions;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers;
 use crate::people::consent::answers::AnsweredRequest;
 use crate::process::restore::RestoredAccess;
+use crate::store::inbox::{self, ItemEvent};
 use crate::store::sessions::{self as rows, SessionRow};
+use crate::store::tasks;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SupervisedService};
 
@@ -48,6 +55,7 @@ pub(super) fn set(
         max: max.value(),
         worktree: false,
         set_at: Some(cx.wall()),
+        copies: None,
     }
     .store(cx.tx, &name)?;
     RestoredAccess::Offer(&name).clear_alert(cx.tx)?;
@@ -55,6 +63,55 @@ pub(super) fn set(
     cx.emit(DaemonEffect::Reload(SupervisedService::Offers));
     cx.log(LogEvent::OfferSet { name, action: "add" });
     Ok(HandlerResponse::Now(result))
+}
+
+/// How many workers of one agent's copies run at once.
+const COPIES_AT_ONCE: u64 = 4;
+
+/// Moves a colleague's task from its agent to an offer of the person's own, which it creates if need be.
+pub(super) fn copy(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    CopyTask { id, offer_key, name }: CopyTask,
+) -> HandlerResult<OfferTask> {
+    refuse_under_host(engine)?;
+    if engine.ipc.person_input_source(call.conn()).is_none() {
+        let error_message = "this makes a colleague's text a worker's prompt, so it must be typed in a terminal or a paired browser";
+        return Err(CallError::refused(Code::Forbidden, error_message));
+    }
+    // An answerable task has only text, so the person has read all of it.
+    let exchange = answer::find_question(engine, cx, &id)?;
+    let task_id = exchange.task_id.filter(|_| exchange.state == ExchangeState::NeedsApproval);
+    let task_id = task_id.ok_or_else(|| not_found("no task with that id waits for approval"))?;
+
+    let mut copies = match rows::by_name(cx.tx, &name)?.filter(SessionRow::is_offer) {
+        Some(_) => OfferAccessPolicy::load(cx.tx, &name)?
+            .copies
+            .ok_or_else(|| CallError::refused(Code::InvalidState, "another offer has that name"))?,
+        None => Vec::new(),
+    };
+    let open_tasks = tasks::open(cx.tx, TaskRole::Executor)?;
+    copies.retain(|id| open_tasks.iter().any(|task| task.id == *id));
+    copies.push(task_id);
+    sessions::add_offer(cx, sessions::key_hash(&offer_key)?, name.clone())?;
+    OfferAccessPolicy {
+        devices: Vec::new(),
+        agents: true,
+        max: COPIES_AT_ONCE,
+        worktree: true,
+        set_at: Some(cx.wall()),
+        copies: Some(copies),
+    }
+    .store(cx.tx, &name)?;
+    cx.emit(DaemonEffect::Reload(SupervisedService::Offers));
+
+    let offer = rows::by_name(cx.tx, &name)?.ok_or(StoreError::Other)?;
+    let (item, _) = answer::take_for_person(engine, cx, &id)?;
+    held_messages::discard_answers(cx, &id)?;
+    inbox::apply(cx.tx, &id, ItemEvent::Approved(Approved::Act))?;
+    withholding::release(engine, cx, &item, &offer)?;
+    Ok(HandlerResponse::Now(OfferTask::new(task_id, item.from_device)))
 }
 
 /// Ends an offer and its tasks, and stops its workers.

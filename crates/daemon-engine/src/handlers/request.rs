@@ -10,6 +10,7 @@ use messaging_ipc::methods::consent::{
     AnswerPreview, AnswerRequest, Answered, GetRequest, ListRequests, RequestText, Requests,
     RevokeApproval, RevokedApprovals,
 };
+use messaging_ipc::methods::offer::OfferTask;
 use messaging_ipc::shapes::{Approved, Part};
 use messaging_store::StoreError;
 use serde::Deserialize as _;
@@ -103,6 +104,7 @@ pub(super) fn get(
         question: None,
         files: Vec::new(),
         handoff: false,
+        task: None,
     };
     if let Some(held) = held_sends::get(cx.tx, &id)? {
         let held_call = held_sends::call(cx.tx, &id)?;
@@ -111,6 +113,11 @@ pub(super) fn get(
         result.files = held_call.files();
         result.handoff = matches!(&held_call, HeldCall::Send(send) if handoffs::is_sending(send));
         let question = held.answers.map(|request| received_message(cx.tx, &request)).transpose()?;
+        if let Some(request) = held.answers.filter(|_| held_call.is_whole_result())
+            && let Some(item) = inbox::by_id(cx.tx, &request)?
+        {
+            result.task = item.task_id.map(|task| OfferTask::new(task, item.from_device));
+        }
         result.question = question.flatten().map(|message| message_text(&message).into());
         return Ok(HandlerResponse::Now(result));
     }

@@ -260,13 +260,15 @@ fn check_kind(
     let refuse = |words| Err(CallError::refused(Code::Forbidden, words));
     if kind == OFFER_CLIENT || known.is_some_and(SessionRow::is_offer) {
         let is_open_offer = known.is_some_and(|row| row.is_offer() && row.closed_at.is_none());
-        return if is_open_offer
-            && kind == OFFER_CLIENT
-            && engine.ipc.is_service(conn, SupervisedService::Offers)
-        {
+        // The person's own command starts the worker of a copy, and asks a worker for a change.
+        let may_attach = engine.ipc.is_service(conn, SupervisedService::Offers)
+            || engine.ipc.person_input_source(conn).is_some();
+        return if is_open_offer && kind == OFFER_CLIENT && may_attach {
             Ok(())
         } else {
-            refuse("only the daemon's own server attaches to an offer, and only to one that exists")
+            refuse(
+                "only the daemon's server or the person's terminal attaches to an offer, and only to one that exists",
+            )
         };
     }
     if kind == messaging_ipc::methods::share::CLIENT_KIND {

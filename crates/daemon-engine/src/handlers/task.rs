@@ -21,11 +21,13 @@ use serde_json::{Map, Value, json};
 use super::held::{self, CallToHold};
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::holding::Readers;
+use crate::access::offered::is_allowed_to_act;
 use crate::access::saved_conversations;
 use crate::agents::tasks::executor::{self, ExecutorReport, ReportedArtifact, TaskReportAuthor};
 use crate::agents::tasks::{endings, requester, view};
 use crate::agents::{held_messages, windows};
 use crate::engine::DaemonEngine;
+use crate::people::notices;
 use crate::realm::EnvelopeRecipient;
 use crate::store::held_sends::{self, HeldCall, HeldSend};
 use crate::store::inbox::InboxEvent;
@@ -33,6 +35,7 @@ use crate::store::sessions::{SessionId, SessionRow};
 use crate::store::tasks::{self, TaskListCursor, TaskListFilter, TaskRow};
 use crate::store::{awaited, exchanges, inbox, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use messaging_ipc::shapes::HoldCause;
 
 /// Returns one of a session's tasks. If the session has both roles, returns the executor's record
 /// unless the call selects the other.
@@ -255,6 +258,23 @@ fn hold_report_if_needed(
         params.message.is_some() || params.artifact.is_some() || params.metadata.is_some();
     let requester = peer_of(task);
     let readers = Readers::Session(&requester, None);
+    let to = SessionAddress::new(&task.peer_person, &task.peer_agent, &task.peer_label).to_string();
+    let report = |call, cause| CallToHold {
+        call,
+        cause,
+        readers,
+        to: to.clone(),
+        answers: Some(task.request_id),
+        is_new_task: false,
+        asks: false,
+    };
+    if call.session()?.is_offer() {
+        let Some((result, cause)) = extend_held_result(engine, cx, call, task, params)? else {
+            return Ok(None);
+        };
+        return Ok(Some(held::hold(engine, cx, call, report(result, cause))?.id));
+    }
+
     let mut cause =
         if has_content { held::reason_to_hold(engine, cx, call, readers)? } else { None };
 
@@ -282,16 +302,41 @@ fn hold_report_if_needed(
     }
 
     let Some(cause) = cause else { return Ok(None) };
-    let report = CallToHold {
-        call: HeldCall::TaskUpdate(Box::new(params.clone())),
-        cause,
-        readers,
-        to: SessionAddress::new(&task.peer_person, &task.peer_agent, &task.peer_label).to_string(),
-        answers: Some(task.request_id),
-        is_new_task: false,
-        asks: false,
-    };
-    Ok(Some(held::hold(engine, cx, call, report)?.id))
+    let update = HeldCall::TaskUpdate(Box::new(params.clone()));
+    Ok(Some(held::hold(engine, cx, call, report(update, cause))?.id))
+}
+
+/// Adds an offer's report to the result that waits, if the person has allowed the task by itself. The earlier result is
+/// deleted, so that a yes for it cannot send more than was shown.
+fn extend_held_result(
+    engine: &DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    task: &TaskRow,
+    params: &Update,
+) -> CallResult<Option<(HeldCall, HoldCause)>> {
+    // Before the worker starts and while it runs, the server sends only words of its own.
+    let is_result = params.artifact.is_some() || params.state.is_some_and(TaskState::is_terminal);
+    if !is_result || task.state == TaskState::Submitted || !is_allowed_to_act(cx.tx, task)? {
+        return Ok(None);
+    }
+
+    let readers = Readers::Session(&peer_of(task), None);
+    let mut cause = engine.rules(cx).reason_to_hold(&call.session()?.name, readers)?;
+    let mut updates = Vec::new();
+    for earlier in held_sends::answers_to(cx.tx, &task.request_id)? {
+        if let HeldCall::TaskUpdates(reports) = held_sends::call(cx.tx, &earlier.id)? {
+            updates = reports;
+            cause = cause.or(Some(earlier.summary.cause));
+            held_sends::delete(cx.tx, &earlier.id)?;
+            notices::ack_request_notice(cx, &earlier.id)?;
+        }
+    }
+    // A server that has restarted sends its artifacts again.
+    let id_of = |update: &Update| update.artifact.as_ref().map(|it| it.artifact_id.clone());
+    updates.retain(|earlier| earlier.artifact.is_some() && id_of(earlier) != id_of(params));
+    updates.push(params.clone());
+    Ok(cause.map(|cause| (HeldCall::TaskUpdates(updates), cause)))
 }
 
 /// Cancels a task as its requester. As always, the record changes when the executor's status

@@ -77,6 +77,8 @@ pub(crate) struct HeldSendSummary {
 pub(crate) enum HeldCall {
     Send(Box<Send>),
     TaskUpdate(Box<Update>),
+    /// The reports with which an offer sends a worker's result, in order. The last one ends the task.
+    TaskUpdates(Vec<Update>),
     /// A drafted answer, which is sent as the person's.
     Draft {
         text: String,
@@ -90,7 +92,7 @@ const COLUMNS: &str = "id, session_id, agent, answers, at, summary, outcome";
 fn waiting_sql() -> String {
     format!(
         "outcome IS NULL AND CASE
-           WHEN call LIKE '{{\"taskUpdate\"%' THEN answers IN (SELECT request_id FROM tasks WHERE role = 'executor' AND {OPEN})
+           WHEN call LIKE '{{\"taskUpdate%' THEN answers IN (SELECT request_id FROM tasks WHERE role = 'executor' AND {OPEN})
            WHEN call LIKE '{{\"draft\"%' THEN EXISTS (SELECT 1 FROM held WHERE held.id = answers)
              OR EXISTS (SELECT 1 FROM inbox WHERE inbox.id = answers AND NOT reported)
            ELSE TRUE END"

@@ -227,3 +227,36 @@ fn no_session_can_mark_its_own_message_as_its_persons_answer() {
         assert_eq!(fixture.ask(session, "msg.send", params).unwrap_err(), "invalid_request");
     }
 }
+
+#[test]
+fn a_handoff_is_renewed_for_any_mailbox_and_is_listed_once_until_a_reply_answers_it() {
+    for (name, to) in
+        [("cli", "bob/cli"), ("cli", "alice/cli@server"), ("shop", "alice/cli@server")]
+    {
+        let mut fixture =
+            DaemonEngineFixture::connected(&[("alice", "pc"), ("bob", "pc"), ("alice", "server")]);
+        let at = if to == "bob/cli" { 1 } else { 2 };
+        fixture.session(at, "cli", json!({"agent": "cli"}));
+        let sender = fixture.session(0, name, json!({"agent": name}));
+        fixture.advance(3_000);
+        let store = fixture.kill(at);
+
+        let metadata = json!({REPLY_EXTENSION: {"required": false, "handoff": true}});
+        let mut params = json!({"to": to, "parts": [{"text": "Go on."}], "metadata": metadata});
+        fixture.ask(&sender, "msg.send", params.clone()).unwrap();
+        params["to"] = json!("alice/shop");
+        assert_eq!(fixture.ask(&sender, "msg.send", params).unwrap_err(), "invalid_request");
+        fixture.advance(1_000);
+        pass_ten_days(&mut fixture);
+        fixture.start(at, store);
+        fixture.advance(120_000);
+        connect_person(&mut fixture, at);
+        let mailbox = fixture.session(at, "cli", json!({"agent": "cli"}));
+
+        let other = json!({"to": format!("alice/{name}@pc"), "parts": [{"text": "Lunch?"}]});
+        fixture.ask(&mailbox, "msg.send", other).unwrap();
+        pass_ten_days(&mut fixture);
+        let listed = exchanges(&mut fixture, at);
+        assert_eq!(listed.iter().filter(|open| open["handoff"] == true).count(), 1, "{name} {to}");
+    }
+}

@@ -310,6 +310,9 @@ pub struct RequestText {
     /// Whether it hands work over.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub handoff: bool,
+    /// For the held result of an offer's worker, its task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task: Option<crate::methods::offer::OfferTask>,
 }
 
 #[cfg(test)]

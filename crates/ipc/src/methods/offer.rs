@@ -39,6 +39,22 @@ pub struct RemoveOffer {
     pub name: SessionName,
 }
 
+/// Gives a colleague's task for an agent to an offer that no other device can use, which starts a worker in a copy of
+/// that agent's checkout.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct CopyTask {
+    /// The task's request, which must have only text.
+    pub id: Ulid,
+    /// The key of the offer's session.
+    pub offer_key: SessionKey,
+    /// The offer's name.
+    pub name: SessionName,
+}
+
+impl Params for CopyTask {}
+
 impl Params for SetOffer {}
 
 impl Params for RemoveOffer {}
@@ -70,7 +86,7 @@ pub struct OfferSet {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OfferTasks {
-    /// The tasks that have a worker.
+    /// The tasks that have a worker, unless their result waits for the person.
     pub started: Vec<OfferTask>,
     /// The tasks whose worker may start now.
     pub ready: Vec<OfferTask>,
@@ -99,5 +115,11 @@ impl OfferTask {
     #[must_use]
     pub fn spawn_key(&self) -> String {
         format!("{} {}", self.id, self.device)
+    }
+
+    /// Returns the key with which `worker.spawn` continues that worker, in place of its held result.
+    #[must_use]
+    pub fn revision_key(&self, held_result: &Ulid) -> String {
+        format!("{} {held_result}", self.spawn_key())
     }
 }

@@ -155,6 +155,8 @@ macro_rules! for_each_method {
                 $crate::methods::offer::SetOffer => $crate::methods::offer::OfferSet, offer::set, "ours, §11";
             OfferRemove "offer.remove" [Human] Local Free Grant Any Anyone
                 $crate::methods::offer::RemoveOffer => $crate::shapes::Done, offer::remove, "ours, §11";
+            OfferCopy "offer.copy" [Human] Local Free Grant Any Device
+                $crate::methods::offer::CopyTask => $crate::methods::offer::OfferTask, offer::copy, "ours, §11";
             OfferTasks "offer.tasks" [Human] Local Key Grant Any Device
                 $crate::methods::offer::ListOfferTasks => $crate::methods::offer::OfferTasks, offer::tasks, "ours, §11";
             WebReload "web.reload" [Human] Local Free Grant Any Anyone

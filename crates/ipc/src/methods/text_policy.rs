@@ -55,7 +55,7 @@ impl Method {
             // The person's other methods send no free text.
             Self::WorkerScope | Self::ScopeSet | Self::AgentsFiles | Self::AgentsAttention
             | Self::ApprovalList | Self::ApprovalAway | Self::ApproverList | Self::ApproverSet
-            | Self::OfferSet | Self::OfferRemove | Self::OfferTasks | Self::WebReload
+            | Self::OfferSet | Self::OfferRemove | Self::OfferCopy | Self::OfferTasks | Self::WebReload
             | Self::WebPair | Self::WebList | Self::WebRemove | Self::WebReport | Self::WebRedeem
             | Self::WebAuthenticate | Self::WebSetPush | Self::WebSubscriptions | Self::MailSearch
             | Self::MailExport | Self::ConvList | Self::ConvMarkRead | Self::ConvSubscribe

@@ -226,12 +226,18 @@ impl TuiApp {
     }
 
     fn run(&mut self, act: UserAction) {
-        if matches!(act, UserAction::Review(_) | UserAction::Draft(_, None)) {
+        if matches!(
+            act,
+            UserAction::Review(_) | UserAction::Draft(_, None) | UserAction::Copy(_, None)
+        ) {
             self.flash = Some(("Working…".to_owned(), DIM));
         }
         if matches!(
             act,
-            UserAction::Preview(..) | UserAction::Review(_) | UserAction::Draft(_, None)
+            UserAction::Preview(..)
+                | UserAction::Review(_)
+                | UserAction::Draft(_, None)
+                | UserAction::Copy(_, None)
         ) {
             self.mode = TuiInputMode::Awaiting(act.clone());
         }

@@ -90,6 +90,7 @@ fn button(choice: &DetailChoice) -> Option<WebButton> {
         UserAction::DiscardHeld(id) => (WebAction::DiscardHeld(id), Plain),
         UserAction::Instruct(id) => (WebAction::Act(id), Warn),
         UserAction::Draft(id, confirmed) => (WebAction::Draft(id, confirmed), Good),
+        UserAction::Copy(id, confirmed) => (WebAction::Copy(id, confirmed), Plain),
         UserAction::Allow(id, _) => (WebAction::Allow(id), Good),
         UserAction::AllowAlways(id) => (WebAction::Always(id), Plain),
         UserAction::AnswerQuestions(id, _) => (WebAction::Answer(id), Good),

@@ -10,7 +10,10 @@ use messaging_ipc::methods::worker::Retire;
 use messaging_runtime::clock;
 
 use super::serve::{OfferServer, run_blocking};
+use super::{OfferConfig, OffersFile};
 use crate::{WorkerError, WorkerRecordFolder, WorkerRunRecord, WorkerStage};
+use messaging_core::time::Ms;
+use messaging_ipc::methods::offer::RemoveOffer;
 
 /// How long a worktree is kept after its worker's last result, in ms.
 const KEPT_MS: u64 = 7 * 86_400_000;
@@ -29,13 +32,33 @@ impl OfferServer<'_> {
                 && worker.result.as_ref().is_some_and(|result| result.ended_at < cutoff)
         };
 
-        for record in records.await?.into_iter().filter(is_expired) {
+        let records = records.await?;
+        if records.iter().all(|record| record.worker.parent != *self.name) {
+            return self.remove_if_unused_copy(cutoff).await;
+        }
+        for record in records.into_iter().filter(is_expired) {
             let retire_params = Retire::new(self.offer.key.clone(), record.worker.task);
             let socket_location = self.place.clone();
             if run_blocking(move || remove(&socket_location, record)).await?.is_ok() {
                 // The daemon may have forgotten the worker.
                 let _ = self.client.call::<call::WorkerRetire>(&retire_params).await;
             }
+        }
+        Ok(())
+    }
+
+    /// Removes an offer for copies that has had no task since `cutoff`, so that the server need not keep running.
+    async fn remove_if_unused_copy(&self, cutoff: Ms) -> Result<(), WorkerError> {
+        let is_unused = |offer: &OfferConfig| offer.copied_at.is_some_and(|at| at < cutoff);
+        let Some(home) = self.place.home_folder().filter(|_| is_unused(self.offer)) else {
+            return Ok(());
+        };
+        // The person may have given it a task since this server read the file.
+        let is_removed = OffersFile::change(home, |offers| {
+            offers.get(self.name).is_some_and(is_unused) && offers.remove(self.name).is_some()
+        });
+        if is_removed.unwrap_or_default() {
+            self.client.call::<call::OfferRemove>(&RemoveOffer { name: self.name.clone() }).await?;
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::{MachineId, SessionName};
+use messaging_core::time::Ms;
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
@@ -55,6 +56,9 @@ pub struct OfferConfig {
     pub agents: bool,
     /// How many workers run at once.
     pub max: u64,
+    /// When the person last gave it a task, if it does an agent's tasks in a copy. No device can use such an offer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_at: Option<Ms>,
 }
 
 /// A device that may use an offer.
@@ -80,6 +84,13 @@ impl OffersFile {
     /// Reads the file. A missing file holds no offers.
     pub fn read(home: &Path) -> Result<Self, HomeFileError> {
         home_file::read(home, FILE)
+    }
+
+    /// Reads the offers that the person has added.
+    pub fn read_added(home: &Path) -> Result<Self, HomeFileError> {
+        let mut file = Self::read(home)?;
+        file.offers.retain(|_, offer| offer.copied_at.is_none());
+        Ok(file)
     }
 
     /// Changes the file under a lock, and deletes it with its last offer.

@@ -6,7 +6,6 @@
 //! may be killed at any point.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -36,7 +35,7 @@ use super::decide::{
 };
 use super::extension::first_task;
 use super::file::{OfferConfig, OffersFile};
-use crate::{OfferWorkerOptions, WorkerError, WorkerHarness, WorkerJob, WorkerRequest};
+use crate::WorkerError;
 
 /// The time between two passes while a task is open. No event tells that a worker waits for
 /// approval, or that an hourly limit has passed.
@@ -81,15 +80,9 @@ pub async fn run(home: &Path, place: &Place) -> Result<(), WorkerError> {
 
 async fn serve(place: Place, name: &SessionName, offer: &OfferConfig) -> Result<(), WorkerError> {
     let (client, mut events) = Client::connect(&place, Socket::Admin).await?;
-    let register = Register {
-        tier: Some(SessionTier::Push),
-        doing: Str::cut(&format!("starts a {} worker for each task", offer.harness)),
-        ..Register::new(offer.key.clone(), ClientKind::parse(OFFER_CLIENT)?)
-    };
-    client.call::<call::SessionRegister>(&register).await?;
-    client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
+    let server = OfferServer::register(client, place, name, offer).await?;
+    server.client.call::<call::EventsSubscribe>(&KeyOnly { key: offer.key.clone() }).await?;
 
-    let server = OfferServer { client, place, name, offer };
     let mut next_expiry = Instant::now();
     loop {
         let is_busy = match server.reconcile().await {
@@ -118,12 +111,30 @@ pub(super) struct OfferServer<'a> {
     pub(super) offer: &'a OfferConfig,
 }
 
-impl OfferServer<'_> {
+impl<'a> OfferServer<'a> {
+    /// Attaches a connection to an offer's session.
+    pub(super) async fn register(
+        client: Client,
+        place: Place,
+        name: &'a SessionName,
+        offer: &'a OfferConfig,
+    ) -> Result<Self, WorkerError> {
+        let register = Register {
+            tier: Some(SessionTier::Push),
+            doing: Str::cut(&format!("starts a {} worker for each task", offer.harness)),
+            ..Register::new(offer.key.clone(), ClientKind::parse(OFFER_CLIENT)?)
+        };
+        client.call::<call::SessionRegister>(&register).await?;
+        Ok(Self { client, place, name, offer })
+    }
+
     /// Brings the workers in line with the tasks. Returns whether a task is open.
     async fn reconcile(&self) -> Result<bool, WorkerError> {
         let key_params = KeyOnly { key: self.offer.key.clone() };
         // Mail is listed first, so that every task that it belongs to is in the list of tasks.
         let unread = self.unread_mail().await?;
+        // So are the workers, because the person's command may start one meanwhile.
+        let running = self.running_workers().await?;
         let list_params =
             ListOfferTasks { key: self.offer.key.clone(), worktree: self.offer.worktree };
         let tasks = self.client.call::<call::OfferTasks>(&list_params).await?;
@@ -147,13 +158,11 @@ impl OfferServer<'_> {
             started_tasks.push((task.id, progress));
             workers.extend(worker.map(|worker| (task.id, worker)));
         }
-        let ready_tasks = tasks.ready.iter().map(|task| task.id).collect();
-        let state = OfferServerState {
-            started: started_tasks,
-            ready: ready_tasks,
-            running: self.running_workers().await?,
-            unread,
-        };
+        // A copy's worker needs the provider's variables, which only the person's command has.
+        let startable = tasks.ready.iter().filter(|_| self.offer.copied_at.is_none());
+        let ready_tasks = startable.map(|task| task.id).collect();
+        let state =
+            OfferServerState { started: started_tasks, ready: ready_tasks, running, unread };
 
         for action in decide(&state) {
             self.apply_action(action, &workers, &tasks.ready).await?;
@@ -187,10 +196,8 @@ impl OfferServer<'_> {
             }
             OfferServerAction::MarkRead(mail) => self.mark_read(mail).await,
             OfferServerAction::Start(id) => {
-                self.start_worker(
-                    ready.iter().find(|task| task.id == id).ok_or_else(unknown_task_error)?,
-                )
-                .await
+                let task = ready.iter().find(|task| task.id == id);
+                self.start_worker(task.ok_or_else(unknown_task_error)?).await.map(drop)
             }
         }
     }
@@ -249,80 +256,6 @@ impl OfferServer<'_> {
         match self.client.call::<call::WorkerWait>(&wait_params).await {
             Err(error) if error.code() == Code::NotFound => Ok(None),
             waited => Ok(waited?.workers.pop()),
-        }
-    }
-
-    async fn start_worker(&self, task: &OfferTask) -> Result<(), WorkerError> {
-        let offer = self.offer;
-        let message = self.task(task.id).await?.request;
-        let (Some(preset), Ok(prompt)) =
-            (WorkerHarness::parse(&offer.harness), with_paths(&task.id, &message))
-        else {
-            return self
-                .end_task(
-                    task.id,
-                    TaskState::Failed,
-                    "The offer's harness or an attachment is invalid.",
-                )
-                .await;
-        };
-        let earlier = match first_task(&message) {
-            None => None,
-            Some(first) => match self.find_resumable_worker(task, first).await? {
-                Ok(worker) => Some(worker),
-                Err(why) => return self.end_task(task.id, TaskState::Rejected, why).await,
-            },
-        };
-        let earlier_worker = earlier.as_ref();
-        let resumed_conversation = earlier_worker.and_then(|worker| worker.conversation.clone());
-        let cwd = earlier_worker
-            .and_then(|worker| worker.cwd.as_deref())
-            .map_or(offer.cwd.as_path(), Path::new);
-
-        let extra_args = offer.arguments.iter().map(OsString::from).collect();
-        let job = match preset.acp_command() {
-            Some(command) if offer.acp => WorkerJob::Acp {
-                argv: [command, extra_args].concat(),
-                prompt,
-                resume: resumed_conversation,
-            },
-            _ => WorkerJob::Harness {
-                preset,
-                prompt,
-                extra: extra_args,
-                resume: resumed_conversation,
-            },
-        };
-        let request = WorkerRequest {
-            name: Some(self.worker_name(task).await?),
-            scope: Some(offer.scope),
-            worktree: offer.worktree && earlier_worker.is_none(),
-            branch: earlier_worker.and_then(|worker| worker.branch.clone()),
-            continues: earlier_worker.map(|worker| worker.task),
-            title: earlier_worker.map(|worker| worker.title.one_line(64)),
-            limit_seconds: Some(offer.limit_seconds),
-            no_push: true,
-            key: Printable::parse(&task.spawn_key()).ok(),
-            offered: Some(OfferWorkerOptions {
-                path: offer.path.clone().into(),
-                umask: offer.umask,
-                task: task.id,
-                message,
-            }),
-            ..WorkerRequest::new(offer.key.clone(), job, cwd.to_owned())
-        };
-        let socket_location = self.place.clone();
-        match run_blocking(move || crate::start(&socket_location, request)).await? {
-            // The device runs its maximum of workers, or the daemon is stopping. The task stays queued.
-            Err(refused) if matches!(refused.code, Code::RateLimited | Code::DaemonUnavailable) => {
-                Ok(())
-            }
-            // A task that has left `submitted` has a worker, whose result will tell the cause.
-            Err(refused) if self.task(task.id).await?.status.state == TaskState::Submitted => {
-                let failure_message = format!("The worker could not start: {}.", refused.message);
-                self.end_task(task.id, TaskState::Failed, &failure_message).await
-            }
-            _ => Ok(()),
         }
     }
 
@@ -409,7 +342,10 @@ impl OfferServer<'_> {
 }
 
 /// Returns a message's text, followed by the paths of its attachments.
-fn with_paths(id: &Ulid, message: &A2aObject) -> Result<String, messaging_client::files::Error> {
+pub(super) fn with_paths(
+    id: &Ulid,
+    message: &A2aObject,
+) -> Result<String, messaging_client::files::Error> {
     let paths = save::attachment_paths(id, message)?;
     Ok(if paths.is_empty() {
         message.text()

@@ -173,7 +173,11 @@ impl OutgoingWork {
         let unknown =
             published.drop_public_text(&git, &self.bundled.bases, private.iter_mut().collect())?;
         let places = private.iter().flat_map(|lines| lines.places_with_copy(&published));
-        let copies = ("text of your private files", "Text of your ignored or private files is in", places.collect());
+        let copies = (
+            "text of your private files",
+            "Text of your ignored or private files is in",
+            places.collect(),
+        );
         Ok(published.word_findings(&unknown, &private, [copies], gaps))
     }
 }

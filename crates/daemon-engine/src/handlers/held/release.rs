@@ -171,7 +171,7 @@ fn check_channel_unchanged(
 /// Returns the request whose wait depends on a held message. A draft and a report of progress leave it open.
 fn request_to_settle(held: &HeldSend, held_call: &HeldCall) -> Option<Ulid> {
     match held_call {
-        HeldCall::Send(_) => held.answers,
+        HeldCall::Send(_) | HeldCall::TaskUpdates(_) => held.answers,
         HeldCall::TaskUpdate(update)
             if update.state.is_some_and(|state| state != TaskState::Working) =>
         {
@@ -252,6 +252,12 @@ fn make_call(
             }
             let executor = sessions::get(cx.tx, request.session)?;
             task::update(engine, cx, &as_agent(executor), (**update).clone()).map(drop)
+        }
+        HeldCall::TaskUpdates(updates) => {
+            let executor = as_agent(sessions::get(cx.tx, held.session)?);
+            updates.iter().try_for_each(|update| {
+                task::update(engine, cx, &executor, update.clone()).map(drop)
+            })
         }
         HeldCall::Draft { text, .. } => {
             answer::send_answer(engine, cx, &held.answers.ok_or(StoreError::Corrupt)?, text)

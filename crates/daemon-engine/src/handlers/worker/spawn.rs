@@ -11,7 +11,7 @@ use messaging_ipc::error::Refusal;
 use messaging_ipc::methods::msg::{OnBehalfOf, Send};
 use messaging_ipc::methods::worker::{Spawn, Spawned};
 use messaging_ipc::scalars::{List, Printable, Target};
-use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TurnRole, WorkerScope};
+use messaging_ipc::shapes::{Part, SendResult, TaskOrMessage, TaskRole, TurnRole, WorkerScope};
 use messaging_store::{StoreError, StoreReader};
 use serde_json::Value;
 
@@ -31,12 +31,14 @@ use crate::handlers::{
     CallAuthorization, HandlerResponse, HandlerResult, IpcCallContext, group, msg,
     unknown_session_error,
 };
+use crate::people::notices;
 use crate::store::sessions::{self as session_rows, SessionRow};
 use crate::store::tasks::TaskRow;
 use crate::store::workers::{self, WorkerRow};
-use crate::store::{groups, inbox};
+use crate::store::{groups, held_sends, inbox, tasks};
 use crate::transport::receipts;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use messaging_ipc::methods::offer::OfferTask;
 
 /// Creates a worker. A refusal leaves no session and no worker.
 pub(in crate::handlers) fn spawn(
@@ -163,6 +165,11 @@ pub(super) fn create(
     )?;
     idempotent_call.store_result(cx, &task)?;
     if let Some(offered) = offered {
+        // The worker's next result takes its place.
+        if let Some(result) = offers::held_result(cx.tx, &offered)? {
+            held_sends::delete(cx.tx, &result)?;
+            notices::ack_request_notice(cx, &result)?;
+        }
         let report =
             ExecutorReport { state: Some((TaskState::Working, None)), ..ExecutorReport::default() };
         executor::apply_report(engine, cx, offered.clone(), report, executor::DAEMON)?;
@@ -179,7 +186,7 @@ pub(super) fn create(
 
 /// Returns the offer's task that the idempotency key names.
 ///
-/// Errors: `invalid_state` unless that task may start now.
+/// Errors: `invalid_state` unless that task may start now, or the key names its held result.
 fn offered_task<'turn>(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'turn, '_>,
@@ -190,7 +197,17 @@ fn offered_task<'turn>(
     let ready_tasks = offers::triage_tasks(engine, cx, offer)?.ready;
     let matching_task =
         ready_tasks.iter().find(|task| Some(task.spawn_key().as_str()) == idempotency_key);
-    let task = matching_task.map(|task| executor::load_task(cx, &task.id)).transpose()?.flatten();
+    let mut task =
+        matching_task.map(|task| executor::load_task(cx, &task.id)).transpose()?.flatten();
+    for open in tasks::open(cx.tx, TaskRole::Executor)? {
+        if open.session == offer.id
+            && let Some(result) = offers::held_result(cx.tx, &open)?
+            && Some(&*OfferTask::new(open.id, open.peer_device).revision_key(&result))
+                == idempotency_key
+        {
+            task = Some(open);
+        }
+    }
     let decision = task
         .map(|task| access::decide(&engine.rules(cx), cx, OfferedTask { offer, task: &task }))
         .transpose()?;

@@ -131,3 +131,84 @@ fn the_owner_is_told_when_an_allowed_task_does_not_start() {
         assert!(has_alert(&mut engines), "{cause}");
     }
 }
+
+/// Lists what waits on the server, and what Bob has got of a task's result.
+fn waiting_and_received(
+    engines: &mut DaemonEngineFixture,
+    bob: &TestSessionHandle,
+    task: &Value,
+) -> (usize, usize) {
+    engines.settle();
+    let waiting = engines.call(SERVER, PERSON, "request.list", json!({})).unwrap();
+    let received = engines.ask(bob, "task.get", json!({"taskId": task})).unwrap();
+    let count = |list: &Value| list.as_array().map_or(0, Vec::len);
+    (count(&waiting["requests"]), count(&received["task"]["artifacts"]))
+}
+
+#[test]
+fn an_allowed_tasks_result_waits_as_one_message_and_a_yes_sends_only_what_was_shown() {
+    let (mut engines, offer, bob) = with_worktrees("request");
+    let task = give(&mut engines, &bob);
+    allow_to_act(&mut engines).unwrap();
+    let ready = screen(&mut engines, &offer)["ready"][0].clone();
+    start(&mut engines, &ready, "w").unwrap();
+    let artifact =
+        |name| json!({"taskId": task, "artifact": {"artifactId": name, "parts": [{"text": name}]}});
+    let send = |engines: &mut DaemonEngineFixture, id: Value| {
+        engines.call(SERVER, TYPED, "request.answer", json!({"id": id, "answer": "once"}))
+    };
+
+    engines.ask(&offer, "task.update", artifact("output")).unwrap();
+    let shown = held_id(&mut engines);
+    // The server restarts, and begins again.
+    for name in ["output", "patch"] {
+        engines.ask(&offer, "task.update", artifact(name)).unwrap();
+    }
+    engines
+        .ask(&offer, "task.update", json!({"taskId": task, "state": "TASK_STATE_COMPLETED"}))
+        .unwrap();
+    assert_eq!(send(&mut engines, shown).unwrap_err(), "not_found");
+    assert_eq!(waiting_and_received(&mut engines, &bob, &task), (1, 0));
+    assert_eq!(screen(&mut engines, &offer)["started"], json!([]));
+
+    let id = held_id(&mut engines);
+    let content = engines.call(SERVER, PERSON, "request.get", json!({"id": id})).unwrap();
+    assert_eq!(content["text"], "output\npatch");
+    send(&mut engines, id).unwrap();
+    assert_eq!(waiting_and_received(&mut engines, &bob, &task), (0, 2));
+}
+
+#[test]
+fn only_the_persons_terminal_gives_a_task_to_a_copy_and_no_device_learns_of_that_offer() {
+    let (mut engines, _, bob) = with_worktrees("request");
+    engines.session(SERVER, "shop", json!({"features": ["tasks"]}));
+    engines.advance(10_000);
+    let give_to = |engines: &mut DaemonEngineFixture, to: &str, part: Value| {
+        engines.ask(&bob, "msg.send", json!({"to": to, "kind": "task", "parts": [part]})).unwrap();
+        engines.settle();
+    };
+    let copy = |engines: &mut DaemonEngineFixture, conn, name: &str| {
+        let params = json!({"id": held_id(engines), "offerKey": KEY.repeat(2), "name": name});
+        engines.call(SERVER, conn, "offer.copy", params)
+    };
+
+    give_to(&mut engines, "alice/shop@server", json!({"text": "Fix it."}));
+    assert_eq!(copy(&mut engines, PERSON, "shop-copy").unwrap_err(), "forbidden");
+    assert_eq!(copy(&mut engines, TYPED, "tests").unwrap_err(), "invalid_state");
+    let task = copy(&mut engines, TYPED, "shop-copy").unwrap();
+    assert!(held_id(&mut engines).is_null());
+
+    engines.advance(10_000);
+    assert!(!engines.call(BOB, bob.conn, "contacts.list", json!({})).unwrap().to_string().contains("-copy"));
+    give_to(&mut engines, "alice/shop-copy@server", json!({"text": "Do more."}));
+    let key = KEY.repeat(2);
+    engines.call(SERVER, TYPED, "session.register", json!({"key": key, "agent": "offer"})).unwrap();
+    let copies = TestSessionHandle { daemon: SERVER, conn: TYPED, key };
+    assert_eq!(screen(&mut engines, &copies)["ready"], json!([task]));
+
+    // The person has not read an attachment, and a task whose worker never starts does not wait for ever.
+    give_to(&mut engines, "alice/shop@server", json!({"raw": "YWJj", "filename": "a.txt"}));
+    assert_eq!(copy(&mut engines, TYPED, "shop-copy").unwrap_err(), "not_found");
+    engines.advance(300_000);
+    assert_rejected(&mut engines, &copies, &bob, &task["id"], "no worker was started");
+}

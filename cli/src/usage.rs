@@ -184,8 +184,8 @@ fn unknown_command_error(command: &str, typed: &str) -> CliError {
 fn is_unquoted_text(kind: ErrorKind, argument: &str, command: &str) -> bool {
     kind == ErrorKind::UnknownArgument
         && !argument.starts_with('-')
-        && ["messaging send", "messaging dm", "messaging ask", "messaging search", "messaging why"]
-            .contains(&command)
+        && ["send", "dm", "ask", "search", "why", "handoff"]
+            .contains(&command.trim_start_matches("messaging "))
 }
 
 /// Returns the expected format of an invalid argument, from its parser's error. It never includes

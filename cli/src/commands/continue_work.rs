@@ -56,5 +56,5 @@ fn parse_harness(name: &str) -> Result<Harness, String> {
     let preset = WorkerHarness::parse(&messaging_core::input::value(name).to_lowercase());
     preset
         .map(WorkerHarness::harness)
-        .ok_or_else(|| format!("expected one of {}", WorkerHarness::names().join(", ")))
+        .ok_or_else(|| format!("one of {}", WorkerHarness::names().join(", ")))
 }

@@ -96,7 +96,7 @@ impl HandoffArgs {
         if !is_agent && !may_skip_preview && !prompt::can_ask() {
             return Err(CliError::usage(
                 "you must see a handoff in a terminal before it leaves",
-                "run the command in your own terminal. For your own device, --yes is enough.",
+                "run the command in your own terminal.",
             ));
         }
         let note = match self.note.clone() {
@@ -133,7 +133,7 @@ impl HandoffArgs {
                     finding.what
                 );
                 return Err(CliError::new(Code::Forbidden, why)
-                    .with_remedy("ask them to run `messaging handoff` in a terminal."));
+                    .with_remedy("ask them to run `messaging handoff NAME` in a terminal."));
             }
             (true, _) => {}
             (false, _)

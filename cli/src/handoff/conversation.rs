@@ -48,7 +48,9 @@ pub(crate) async fn of_person(
     root: &Path,
     id: Option<&str>,
 ) -> Result<ChosenDialogue, CliError> {
-    let catalog = open_catalog(context).await?;
+    let catalog = open_catalog(context).await.map_err(|fault| {
+        fault.with_remedy("run it in your own terminal, or add --no-conversation.")
+    })?;
     let read = |saved| HandoffDialogue::read(&catalog, saved, root);
     if let Some(id) = id {
         let found = catalog.by_id(messaging_core::input::value(id)).and_then(read);

@@ -72,6 +72,7 @@ pub(crate) async fn run(
         return Ok(later());
     }
 
+    handoff.require_waiting(context).await?;
     let text = files.manifest.to_prompt(&handoff.sender, &files.note, &work.contents);
     let name = files.manifest.worktree_name().ok_or(CliError::new(Code::Internal, "no name"))?;
     drop(files);
@@ -219,18 +220,16 @@ fn report(
 ) -> CliOutput {
     let name = worktree.id();
     let folder = quoted(&worktree.path().to_string_lossy());
-    let program = harness.map_or("YOUR-AGENT", |harness| harness.row().command);
     let saved = window.is_none().then(|| format!("{SAVED}/{}/{SAVED_TEXT}", handoff.id));
-    let mut text = format!("The work is in the worktree {name}. To open its conversation:\n");
-    text += &match (window, &saved) {
-        (Some(window), _) => {
-            format!("  cd {folder}\n  {program} {}\n", window.arguments().join(" "))
-        }
-        (None, saved) => format!(
-            "  cd {folder}\n  {program}\nThen type:\n  Read {}, and continue that work.\n",
-            saved.as_deref().unwrap_or_default()
-        ),
-    };
+    let mut text =
+        format!("The work is in the worktree {name}. To open its conversation:\n  cd {folder}\n");
+    if let Some(harness) = harness {
+        let arguments = window.map(|window| window.arguments().join(" ")).unwrap_or_default();
+        text += &format!("  {}\n", format!("{} {arguments}", harness.row().command).trim_end());
+    }
+    if let Some(saved) = &saved {
+        text += &format!("Then tell your agent:\n  Read {saved} and go on.\n");
+    }
     let json = json!({
         "id": handoff.id, "worktree": name, "folder": worktree.path(), "harness": harness.map(Harness::name),
         "conversation": window.map(HandoffWindow::conversation), "savedText": saved,

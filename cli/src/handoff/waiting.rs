@@ -133,6 +133,16 @@ impl ReceivedHandoff {
         }
     }
 
+    /// Errors: it has stopped waiting since it was chosen.
+    pub(crate) async fn require_waiting(&self, context: &CliContext) -> Result<(), CliError> {
+        let attention = context.connect().await?.call::<call::AgentsAttention>(&Nothing {}).await?;
+        if !self.is_open || attention.exchanges.iter().any(|exchange| exchange.id == self.id) {
+            return Ok(());
+        }
+        let why = "the handoff was withdrawn or answered meanwhile, so nothing was changed";
+        Err(CliError::new(Code::InvalidState, why).with_remedy("see `messaging status`."))
+    }
+
     /// Answers it, so that it stops waiting on both sides.
     pub(crate) async fn answer(&self, context: &CliContext) -> Result<(), CliError> {
         let link = context.connect().await?;

@@ -81,7 +81,15 @@ impl HandoffManifest {
 
     /// Writes everything but the patches. `person` labels the sender's own words.
     pub fn to_text(&self, person: &str, note: &str, contents: &BundleContents) -> String {
-        let mut text = format!("The note of {person}: {}\n", note.replace('\n', "\n  "));
+        let mut text = format!("Note ({person}): {}\n", note.replace('\n', "\n  "));
+        // Most of a long dialogue is finished work.
+        let request = self
+            .dialogue
+            .as_ref()
+            .and_then(|dialogue| dialogue.texts_of(EntryKind::Person).next_back());
+        text.extend(
+            request.map(|words| format!("Last request ({person}): {}\n", one_line(words, 300))),
+        );
         text += &format!("{}\n", self.describe_code(contents));
         let lists = [
             ("Commits, oldest first", &contents.subjects),

@@ -54,15 +54,21 @@ impl LocalOverviewSource {
 
         if self.workers != overview.attention.workers || self.check_merges_at <= Instant::now() {
             let known_workers = overview.attention.workers.clone();
-            let socket_location = Place::home(&self.home);
+            let home = self.home.clone();
+            let socket_location = Place::home(&home);
             let worker_records = workers::run_blocking(move || {
                 let running = known_workers.iter().filter(|worker| worker.result.is_none());
                 let running_workers =
                     running.map(|worker| WorkerRunRecord::of(&socket_location, worker.clone()));
-                Ok((
-                    running_workers.collect(),
-                    WorkerAwaitingReview::all(&socket_location, &known_workers),
-                ))
+                let mut waiting = WorkerAwaitingReview::all(&socket_location, &known_workers);
+                // A copy's work is reviewed as a held message, and is its sender's to merge.
+                let offers = OffersFile::read(&home).map(|file| file.offers).unwrap_or_default();
+                waiting.retain(|ended| {
+                    offers
+                        .get(&ended.record.worker.parent)
+                        .is_none_or(|offer| offer.copied_at.is_none())
+                });
+                Ok((running_workers.collect(), waiting))
             });
             (self.running, self.waiting) = worker_records.await.unwrap_or_default();
             self.workers.clone_from(&overview.attention.workers);

@@ -65,7 +65,7 @@ pub(crate) fn worker_question(
     };
     format!(
         "{sender}'s text becomes the prompt of a worker in {place} {folder}, for up to {limit}. It can \
-        read and run whatever your harness allows. You review its result, unless you let your agents write to {sender} unseen."
+        read and run whatever your harness allows. You review its result before {sender} gets it."
     )
 }
 

@@ -40,6 +40,23 @@ impl DraftEnvironment {
             .insert("PATH".to_owned(), path_without_checkouts().to_string_lossy().into_owned());
         Self { home, variables, agents }
     }
+
+    /// Errors: an agent's folder has no commit, or its harness would reach another provider from this process.
+    pub fn check_provider(&self, agent: &DraftAgent) -> Result<(), DraftError> {
+        let (_, provider) = self.capture_settings(agent.harness, &agent.folder)?;
+        provider.check_agent(&Place::home(&self.home), &agent.name)
+    }
+
+    fn capture_settings(
+        &self,
+        harness: ShareHarness,
+        folder: &Path,
+    ) -> Result<(RunnerSettings, DraftProvider), ShareError> {
+        let files = SharedFiles::select(folder, Some("HEAD"), &[])?;
+        let settings = RunnerSettings::capture(harness, files, None, None, &self.variables)?;
+        let provider = DraftProvider::of(&settings, self.variables.clone())?;
+        Ok((settings, provider))
+    }
 }
 
 /// A draft that is ready to run. No provider has got anything yet.
@@ -172,18 +189,15 @@ impl DraftPlan {
     }
 
     fn capture(
-        DraftEnvironment { home, variables, .. }: DraftEnvironment,
+        environment: DraftEnvironment,
         question: &DraftQuestion,
         harness: ShareHarness,
         folder: &Path,
     ) -> Result<(Self, DraftProvider), ShareError> {
-        let files = SharedFiles::select(folder, Some("HEAD"), &[])?;
-        let settings = RunnerSettings::capture(harness, files, None, None, &variables)?;
-        let provider = DraftProvider::of(&settings, variables)?;
-
+        let (settings, provider) = environment.capture_settings(harness, folder)?;
         let plan = Self {
             job: DraftJob { settings, question: question.for_model(), sources: None },
-            home,
+            home: environment.home,
             agent: None,
             provider: one_line(&provider.route.to_string(), 200),
             footer: None,

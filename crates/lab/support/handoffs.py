@@ -34,6 +34,7 @@ def work_on_refunds(person: Person, kind: type[Harness]) -> Harness:
     shell(
         person,
         """echo TOKEN=SECRET-VALUE > .env; echo PRIVATE-RULE | tee CLAUDE.local.md > AGENTS.override.md
+        mkdir -p .claude/rules; echo PRIVATE-RULE > .claude/rules/mine.md; echo {} > .claude/settings.local.json
         git switch -qc refunds; echo 'fee = 1' > fee.py; git add fee.py; git commit -qm 'Add the fee'""",
     )
     flags = ("--allowedTools", "Bash,Write") if kind.name == "claude-code" else (*kind.unattended, "--yolo")

@@ -102,9 +102,7 @@ impl HandoffWindow {
 /// Lists the paths whose changes a person should see before they continue somebody's work.
 #[must_use]
 pub fn reviewed_paths() -> Vec<String> {
-    let mut paths = worktree::project_settings(None);
-    paths.extend(FILTER_FILES.map(str::to_owned).into_iter().chain(private_names()));
-    paths
+    private_names().into_iter().chain(FILTER_FILES.map(str::to_owned)).collect()
 }
 
 /// Lists a project's files that hold one person's instructions and settings, unless they are committed.
@@ -113,7 +111,7 @@ pub fn private_names() -> Vec<String> {
     let paths =
         Harness::EVERY.iter().flat_map(|harness| worktree::own_files(*harness, "".as_ref()));
     let names = paths.map(|path| path.to_string_lossy().replace('\\', "/"));
-    names.chain(INSTRUCTIONS.map(str::to_owned)).collect()
+    names.chain(worktree::project_settings(None)).chain(INSTRUCTIONS.map(str::to_owned)).collect()
 }
 
 /// Creates the worktree for work that the person has agreed to. Returns it with notes on the files that it lacks.

@@ -53,7 +53,7 @@ impl BundledCommits {
 
     /// Returns each commit with its patch, without running a program of the person's settings.
     fn patches(&self, git: &GitRunner<'_>) -> io::Result<String> {
-        let options = "log --reverse --stat --cc --no-color --no-ext-diff --no-textconv \
+        let options = "log --reverse --stat --patch --cc --no-color --no-ext-diff --no-textconv \
                        --no-show-signature --no-notes --format=medium";
         let range = [&self.snapshot, "--not"].into_iter().chain(self.bases.iter().map(|id| &**id));
         let mut text = Vec::new();

@@ -211,7 +211,7 @@ impl MergePlan {
             && claimed.origin.start_commit(&target.checkout, tip).as_ref() != Some(start)
             && claimed.origin.progress.merges.is_empty()
         {
-            let warning = "The worker has pulled commits from your remote, and they are not included. Pull them if the work needs them.";
+            let warning = "The work builds on commits of your remote that your branch lacks, and they are not included. Pull them if the work needs them.";
             self.warnings.push(warning.to_owned());
         }
     }

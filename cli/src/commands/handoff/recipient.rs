@@ -29,13 +29,14 @@ impl HandoffRecipient {
         let label = match typed.split_once('@') {
             Some((person, label)) if person == "me" || person == own.as_str() => Some(label),
             _ => {
-                let recipient = CliRecipient::parse(&typed)?;
-                if !recipient.is_person() {
+                let Some(recipient) =
+                    CliRecipient::parse(&typed).ok().filter(CliRecipient::is_person)
+                else {
                     return Err(CliError::usage(
                         format!("\"{}\" is not a person", one_line(&typed, 40)),
                         "name a colleague, as in bob, or your own device, as in me@server.",
                     ));
-                }
+                };
                 let person = find_person(&link, recipient).await?;
                 if person != own {
                     return Ok(Self {

@@ -217,6 +217,7 @@ impl OfferAddArgs {
             agents: self.agents,
             max: self.max,
             copied_at: None,
+            copied_agent: None,
         };
         Ok((offer, warnings))
     }

@@ -328,7 +328,11 @@ async fn answer_held(
         held.show_question(context);
     }
     if answer == Answer::Once {
-        if asks {
+        if held.is_handoff() && !crate::terminal::prompt::can_ask() {
+            let why = "you must see a handoff in a terminal before it leaves";
+            return Err(CliError::usage(why, "run the command in your own terminal."));
+        }
+        if asks || held.is_handoff() {
             return Ok(held.review(context).await?.into_output());
         }
         held.show(context);

@@ -193,10 +193,19 @@ pub(super) fn worktree_without_worker(
         worktrees(&context.socket_location()?).all_of_checkout(&current_folder());
     let is_open_to_caller =
         |worktree: &Worktree| !context.caller().is_agent() || worktree.is_imported();
-    Ok(nearby_worktrees
-        .into_iter()
-        .find(|worktree| worktree.id() == name.as_str() || worktree.name() == name.as_str())
-        .filter(is_open_to_caller))
+    let open: Vec<_> = nearby_worktrees.into_iter().filter(is_open_to_caller).collect();
+    let has_name = |tree: &&Worktree| tree.id() == name.as_str() || tree.name() == name.as_str();
+    if let Some(worktree) = open.iter().find(has_name) {
+        return Ok(Some(worktree.clone()));
+    }
+
+    let has_stem = |id: &&str| id.rsplit_once('-').is_some_and(|(stem, _)| stem == name.as_str());
+    let namesakes: Vec<_> = open.iter().map(Worktree::id).filter(has_stem).collect();
+    if namesakes.len() > 1 {
+        let why = format!("{} worktrees are called \"{name}\"", namesakes.len());
+        return Err(CliError::usage(why, format!("name one of {}.", namesakes.join(", "))));
+    }
+    Ok(None)
 }
 
 /// Returns the name of the worktree that has an offer's last result.

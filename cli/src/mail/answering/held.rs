@@ -4,6 +4,7 @@
 use std::borrow::Borrow as _;
 use std::path::Path;
 
+use messaging_actions::copy;
 use messaging_actions::detail::{held_message, send_grant_hint};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
@@ -13,8 +14,6 @@ use messaging_ipc::call;
 use messaging_ipc::methods::answer::AnswerText;
 use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, GetRequest, RequestText};
 use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
-
-use messaging_worker::offer::revise_result;
 
 use super::input::{self, UNKNOWN_KEY};
 use crate::context::{CliContext, DaemonLink};
@@ -67,6 +66,10 @@ impl HeldMessage {
         self.summary.id
     }
 
+    pub(crate) const fn is_handoff(&self) -> bool {
+        self.content.handoff
+    }
+
     fn is_draft(&self) -> bool {
         self.summary.hold.cause == Some(HoldCause::Draft)
     }
@@ -95,13 +98,15 @@ impl HeldMessage {
         input::show_outgoing_text(context, &heading, self.content.text.as_untrusted());
     }
 
-    /// Shows what the files of a handoff hold.
-    async fn show_handoff(&self, context: &CliContext, is_whole: bool) {
-        if self.content.handoff
-            && let Err(fault) = show_held(context, &self.content, &self.recipient, is_whole).await
-        {
-            input::report(context, "Warning: you have not seen this handoff", &fault.message);
-        }
+    /// Shows what the files of a handoff hold. Errors: they cannot be shown, so it must not be sent.
+    async fn show_handoff(&self, context: &CliContext, is_whole: bool) -> Result<(), CliError> {
+        let shown = show_held(context, &self.content, &self.recipient, is_whole).await;
+        shown.map_err(|fault| {
+            fault.with_remedy(format!(
+                "run the command in the agent's checkout, or `messaging deny {}`.",
+                self.id()
+            ))
+        })
     }
 
     /// Shows it until the person decides. An edit that is not sent is offered again the next time.
@@ -116,13 +121,15 @@ impl HeldMessage {
             self.content.task.map(|_| "[c] ask for a change"),
             self.content.handoff.then_some("[m] read all of it"),
             (!self.content.files.is_empty()).then_some("[f] save the files"),
-            Some("[x] discard"),
-            Some("[Enter] later"),
         ];
         let menu = menu.into_iter().flatten().collect::<Vec<_>>().join("   ");
+        let is_long = self.content.handoff || self.content.task.is_some();
+        let menu = menu + if is_long { "\n" } else { "   " } + "[x] discard   [Enter] later";
 
         self.show(context);
-        self.show_handoff(context, false).await;
+        if self.is_handoff() {
+            self.show_handoff(context, false).await?;
+        }
         let decision = loop {
             if let Some(text) = &edit {
                 let heading = format!("In place of that text, {} gets yours:", self.recipient);
@@ -159,7 +166,7 @@ impl HeldMessage {
                         input::report(context, "The worker did not start", &fault.message)
                     }
                 },
-                "m" if self.content.handoff => self.show_handoff(context, true).await,
+                "m" if self.content.handoff => self.show_handoff(context, true).await?,
                 "f" if !self.content.files.is_empty() => {
                     let folder = format!("messaging-{}", self.id());
                     match self.save_files(context, Path::new(&folder)).await {
@@ -187,16 +194,9 @@ impl HeldMessage {
         };
         let place = context.socket_location()?;
         let link = context.connect().await?;
-        let worker = revise_result(
-            link.borrow(),
-            &place,
-            &self.summary.agent,
-            &task,
-            &self.summary.id,
-            instruction,
-        )
-        .await;
-        let worker = worker.map_err(|why| CliError::new(why.code, why.message))?;
+        let (offer, result) = (&self.summary.agent, (task, self.id()));
+        let worker =
+            copy::ask_for_change(link.borrow(), &place, offer, result, instruction).await?;
         let text =
             format!("{worker} goes on. Its new result will wait for you in `messaging allow`.");
         Ok(Some(CliOutput::of(

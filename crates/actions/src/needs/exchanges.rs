@@ -136,6 +136,9 @@ impl DeviceOverview {
             (Direction::Out, ExchangeState::Answered | ExchangeState::Undelivered) if is_denied => {
                 (AttentionKind::Denied, question)
             }
+            (Direction::Out, ExchangeState::Answered) if exchange.handoff => {
+                (AttentionKind::Answer, format!("{preview} ({question})"))
+            }
             (Direction::Out, ExchangeState::Answered) => {
                 (AttentionKind::Answer, format!("{question} → {preview}"))
             }

@@ -38,6 +38,7 @@ const HOUR_MS: u64 = 3_600_000;
 const COPY_START_MS: u64 = 300_000;
 
 const NOT_STARTED: &str = "no worker was started for it; send the task again";
+const NOT_REVIEWED: &str = "its result was not reviewed within seven days";
 const FULL: &str = "20 tasks are waiting for this offer; send the task again later";
 const DELISTED: &str = "your device may no longer use this offer";
 
@@ -89,14 +90,7 @@ pub(crate) fn triage_tasks(
     let mut open_tasks = tasks::open(cx.tx, TaskRole::Executor)?;
     open_tasks.retain(|task| task.session == offer.id);
 
-    let running_count =
-        workers::running(cx.tx)?.iter().filter(|worker| worker.parent == offer.name).count();
-    let mut free_slots = policy.max.saturating_sub(running_count as u64);
-    let mut hourly_starts_left = PER_HOUR.saturating_sub(workers::count_started_since(
-        cx.tx,
-        &offer.name,
-        cx.wall().minus(HOUR_MS),
-    )?);
+    let [mut free_slots, mut hourly_starts_left] = free_capacity(cx, &offer.name, policy.max)?;
 
     let mut offer_tasks = OfferTasks::default();
     for task in open_tasks {
@@ -108,7 +102,11 @@ pub(crate) fn triage_tasks(
             };
             if !is_allowed {
                 end_task(engine, cx, task, TaskState::Canceled, DELISTED)?;
-            } else if held_result(cx.tx, &task)?.is_none() {
+            } else if held_sends::has_expired_answer(cx.tx, &task.request_id)? {
+                end_task(engine, cx, task, TaskState::Failed, NOT_REVIEWED)?;
+            } else if held_result(cx.tx, &task)?.is_some() {
+                offer_tasks.in_review.push(offer_task);
+            } else {
                 offer_tasks.started.push(offer_task);
             }
             continue;
@@ -137,6 +135,17 @@ pub(crate) fn triage_tasks(
         }
     }
     Ok(offer_tasks)
+}
+
+/// Returns how many more workers an offer can run at once, and how many more it can start in this hour.
+pub(crate) fn free_capacity(
+    cx: &TurnContext<'_, '_>,
+    name: &SessionName,
+    max: u64,
+) -> Result<[u64; 2], StoreError> {
+    let running = workers::running(cx.tx)?.iter().filter(|worker| worker.parent == *name).count();
+    let started = workers::count_started_since(cx.tx, name, cx.wall().minus(HOUR_MS))?;
+    Ok([max.saturating_sub(running as u64), PER_HOUR.saturating_sub(started)])
 }
 
 /// Returns the id of a task's whole result, if that waits for the person.

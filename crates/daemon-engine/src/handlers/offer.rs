@@ -24,7 +24,7 @@ use crate::people::consent::answers::AnsweredRequest;
 use crate::process::restore::RestoredAccess;
 use crate::store::inbox::{self, ItemEvent};
 use crate::store::sessions::{self as rows, SessionRow};
-use crate::store::tasks;
+use crate::store::{tasks, workers};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 use crate::turn::input::{DaemonEffect, SupervisedService};
 
@@ -91,6 +91,14 @@ pub(super) fn copy(
             .ok_or_else(|| CallError::refused(Code::InvalidState, "another offer has that name"))?,
         None => Vec::new(),
     };
+    // The task must keep waiting if no worker could start for it.
+    let is_device_full = workers::running(cx.tx)?.len() as u64 >= engine.config.max_workers;
+    if is_device_full || offers::free_capacity(cx, &name, COPIES_AT_ONCE)?.contains(&0) {
+        return Err(CallError::refused(
+            Code::RateLimited,
+            "too many workers are running, or have started in this hour",
+        ));
+    }
     let open_tasks = tasks::open(cx.tx, TaskRole::Executor)?;
     copies.retain(|id| open_tasks.iter().any(|task| task.id == *id));
     copies.push(task_id);

@@ -269,10 +269,10 @@ fn hold_report_if_needed(
         asks: false,
     };
     if call.session()?.is_offer() {
-        let Some((result, cause)) = extend_held_result(engine, cx, call, task, params)? else {
-            return Ok(None);
-        };
-        return Ok(Some(held::hold(engine, cx, call, report(result, cause))?.id));
+        let result = extend_held_result(cx, task, params)?;
+        let held =
+            result.map(|result| held::hold(engine, cx, call, report(result, HoldCause::Unseen)));
+        return Ok(held.transpose()?.map(|held| held.id));
     }
 
     let mut cause =
@@ -309,25 +309,20 @@ fn hold_report_if_needed(
 /// Adds an offer's report to the result that waits, if the person has allowed the task by itself. The earlier result is
 /// deleted, so that a yes for it cannot send more than was shown.
 fn extend_held_result(
-    engine: &DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
     task: &TaskRow,
     params: &Update,
-) -> CallResult<Option<(HeldCall, HoldCause)>> {
+) -> CallResult<Option<HeldCall>> {
     // Before the worker starts and while it runs, the server sends only words of its own.
     let is_result = params.artifact.is_some() || params.state.is_some_and(TaskState::is_terminal);
     if !is_result || task.state == TaskState::Submitted || !is_allowed_to_act(cx.tx, task)? {
         return Ok(None);
     }
 
-    let readers = Readers::Session(&peer_of(task), None);
-    let mut cause = engine.rules(cx).reason_to_hold(&call.session()?.name, readers)?;
     let mut updates = Vec::new();
     for earlier in held_sends::answers_to(cx.tx, &task.request_id)? {
         if let HeldCall::TaskUpdates(reports) = held_sends::call(cx.tx, &earlier.id)? {
             updates = reports;
-            cause = cause.or(Some(earlier.summary.cause));
             held_sends::delete(cx.tx, &earlier.id)?;
             notices::ack_request_notice(cx, &earlier.id)?;
         }
@@ -336,7 +331,7 @@ fn extend_held_result(
     let id_of = |update: &Update| update.artifact.as_ref().map(|it| it.artifact_id.clone());
     updates.retain(|earlier| earlier.artifact.is_some() && id_of(earlier) != id_of(params));
     updates.push(params.clone());
-    Ok(cause.map(|cause| (HeldCall::TaskUpdates(updates), cause)))
+    Ok(Some(HeldCall::TaskUpdates(updates)))
 }
 
 /// Cancels a task as its requester. As always, the record changes when the executor's status

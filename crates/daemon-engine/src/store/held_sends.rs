@@ -144,6 +144,16 @@ pub(crate) fn answers_to(
     view.rows(&sql, [request.as_str()], read)
 }
 
+/// Whether an answer to a request has waited for too long.
+pub(crate) fn has_expired_answer(
+    view: &StoreReader<'_>,
+    request: &Ulid,
+) -> Result<bool, StoreError> {
+    let sql = "SELECT 1 FROM held_sends WHERE answers = ?1 AND outcome = ?2";
+    let expired = json!(HeldOutcome::Expired).to_string();
+    Ok(view.row(sql, [request.as_str(), &expired], |_| Ok(()))?.is_some())
+}
+
 /// Returns the one that waits with exactly this call.
 pub(crate) fn with_call(
     view: &StoreReader<'_>,

@@ -103,9 +103,18 @@ fn status(engines: &mut DaemonEngineFixture, from: &TestSessionHandle, task: &Va
 }
 
 fn start(engines: &mut DaemonEngineFixture, task: &Value, name: &str) -> Result<Value, String> {
+    start_with_key(engines, KEY, task, name)
+}
+
+fn start_with_key(
+    engines: &mut DaemonEngineFixture,
+    offer_key: &str,
+    task: &Value,
+    name: &str,
+) -> Result<Value, String> {
     let key = format!("{} {}", task["id"].as_str().unwrap(), task["device"].as_str().unwrap());
     let params = json!({
-        "key": KEY, "workerKey": format!("{name}-the-key-of-the-session-of-it"),
+        "key": offer_key, "workerKey": format!("{name}-the-key-of-the-session-of-it"),
         "keeperKey": format!("{name}-the-key-of-the-keeper-of-it"), "name": name, "title": "Work.",
         "scope": "own", "idempotencyKey": key, "external": {"stoppable": true},
     });

@@ -88,6 +88,9 @@ pub struct OfferSet {
 pub struct OfferTasks {
     /// The tasks that have a worker, unless their result waits for the person.
     pub started: Vec<OfferTask>,
+    /// The tasks whose result waits for the person.
+    #[serde(default, rename = "inReview", skip_serializing_if = "Vec::is_empty")]
+    pub in_review: Vec<OfferTask>,
     /// The tasks whose worker may start now.
     pub ready: Vec<OfferTask>,
     /// How many other tasks wait.

@@ -141,7 +141,23 @@ def test_a_handoff_that_cannot_be_continued_keeps_waiting(lab):
     lab.bob.cli("merge", result["worktree"], "--yes")
     assert (lab.bob.work / "refund.py").read_text() == "price = 10\n"
     # It has its answer, but its id still opens it.
-    lab.bob.cli("discard", lab.bob.cli("continue", result["id"], "--yes")["worktree"], "--yes")
+    again = [lab.bob.cli("continue", result["id"], "--yes")["worktree"] for _ in range(2)]
+    ambiguous = lab.bob.run("diff", again[0].rpartition("-")[0]).stderr
+    assert all(name in ambiguous for name in again), ambiguous
+    lab.bob.cli("discard", again[0], "--yes")
+
+
+def test_a_handoff_that_is_withdrawn_during_the_question_is_not_continued(lab):
+    hand_over(with_code(lab, lab.bob), "messaging handoff bob --no-conversation")
+    handoff = wait_for_handoff(lab.bob)["id"]
+    bob = PersonsTerminal(lab.bob)
+    bob.start("PAGER=cat messaging continue")
+    press(bob, "[y] yes", "m")
+    assert bob.shows("+price = 10"), bob.screen
+    lab.alice.cli("withdraw", handoff, "--yes")
+    assert until(lambda: not lab.bob.cli("status")["needs"])
+    press(bob, "[y] yes", "y")
+    assert "withdrawn" in bob.finish()[1] and not worktrees_of(lab.bob)
 
 
 def test_an_agents_handoff_has_only_its_own_conversation_and_waits_for_its_person(lab):
@@ -156,8 +172,10 @@ def test_an_agents_handoff_has_only_its_own_conversation_and_waits_for_its_perso
     turn.say()
     assert not lab.bob.cli("status")["needs"], "Alice lets her agents write to Bob unseen"
 
+    held = lab.alice.cli("status")["needs"][0]["id"]
+    assert "in a terminal" in lab.alice.run("allow", held, "--yes").stderr
     alice = PersonsTerminal(lab.alice)
-    alice.start("messaging allow")
+    alice.start(f"messaging allow {held} --yes")
     assert alice.shows("[m] read all of it", 60) and "Hand the taxes to Bob." in alice.screen, alice.screen
     assert "round.py" in alice.screen and "Fix the refund" not in alice.screen, alice.screen
     press(alice, "[s] send", "s")
@@ -187,7 +205,7 @@ def test_a_handoff_outlasts_ten_days_of_absence(lab, to, absent):
         receiver.cli("daemon", "stop", "--yes")
     hand_over(alice, f"messaging handoff {there} --no-conversation")
     keeper = lab.alice if absent == "receiver" else receiver
-    assert until(lambda: len(list((keeper.home / ".messaging/files/kept").iterdir())) == 2)
+    assert until(lambda: len(list(keeper.home.glob(".messaging/chat-files/*"))) == 2)
 
     for person in (lab.alice, receiver):
         person.run("daemon", "stop", "--yes")

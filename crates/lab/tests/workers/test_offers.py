@@ -323,6 +323,8 @@ def test_one_task_of_an_untrusted_teammate_runs_after_a_yes_and_cannot_be_steere
     turn = turn.call(*agent.write(pathlib.Path(worker["cwd"]) / "tax.txt", "20%\n"))
     assert "STEER-WORDS" not in turn.text
     turn.say("Added the tax.")
+    assert until(lambda: "exited" in bob.run("request", "show", need(bob, "message")["id"]).stdout)
+    bob.cli("allow", need(bob, "message")["id"], "--yes")
     assert "Added the tax." in alice.run(*need(alice, "result")["command"].split()[1:]).stdout
     assert alice.cli("status")["needs"] == [] and not (bob.work / "tax.txt").exists()
     assert "+20%" in alice.run("diff", task).stdout

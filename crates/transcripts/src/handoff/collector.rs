@@ -16,9 +16,11 @@ const COMMAND_CHARS: usize = 200;
 const TEST_WORDS: &str = "build check clippy ctest eslint gradle gradlew jest lint make mocha mvn mypy \
     nextest ninja phpunit pyright pytest rspec ruff test tests tox tsc typecheck unittest vet vitest \
     xcodebuild";
-/// The programs for which such a word is only a file or a pattern, and whose output may be anything.
-const READERS: &str = "[ awk bat cat cd chmod cp curl diff echo fd find gh git grep head jq less ls \
-    messaging mkdir mv nl printf rg rm sed tail test touch tree wc which";
+/// The programs after which such a word is a subcommand or a script. After any other it may be a file or a pattern.
+const LAUNCHERS: &str = "bash bazel bun bundle bunx cargo cmake composer dart deno dotnet flutter go \
+    just mix node npm npx pnpm poetry python python3 rake sbt sh swift time timeout uv yarn zig";
+/// The programs that shorten an output.
+const FILTERS: &str = "cut egrep grep head rg sed sort tail tee uniq wc";
 
 #[derive(Default)]
 pub(crate) struct HandoffCollector {
@@ -43,6 +45,8 @@ impl HandoffCollector {
                 if !is_test(&run.text) {
                     return;
                 }
+                // The status of a pipe is that of its filter, and would say that a failed test has passed.
+                run.exit_status.take_if(|_| run.text.contains(" | "));
                 let line = redact_secrets(run.text.lines().next().unwrap_or_default());
                 let command = line.chars().take(COMMAND_CHARS).collect();
                 self.tests.pop_if(|(last, _)| *last == turn);
@@ -73,20 +77,32 @@ fn without_leading_cd(command: &str) -> &str {
 /// Whether a command line runs a test or a build, and prints nothing else but what a pipe makes of that.
 fn is_test(command: &str) -> bool {
     let has = |list: &str, word: &str| list.split(' ').any(|listed| listed == word);
+    let names_test =
+        |word: &str| word.split(['/', '.', ':', '_', '-']).any(|part| has(TEST_WORDS, part));
+    let command = command.replace("2>&1", "").replace("||", ";");
+
     let mut runs_test = false;
-    for pipeline in command.split(['\n', ';']).flat_map(|line| line.split("&&")) {
-        let first = pipeline.split('|').next().unwrap_or_default();
+    for pipeline in command.split(['\n', ';', '&']) {
+        let mut stages = pipeline.split(" | ");
+        let first = stages.next().unwrap_or_default();
         let words: Vec<_> =
             first.split_whitespace().skip_while(|word| word.contains('=')).collect();
-        match words.first() {
-            None | Some(&("cd" | "echo")) => {}
-            Some(program) if has(READERS, program) => return false,
-            Some(_) => {
-                let names = words.iter().take(5).filter(|word| !word.starts_with(['-', '"', '\'']));
-                let mut parts = names.flat_map(|name| name.split(['/', '.', ':', '_', '-']));
-                runs_test |= parts.any(|part| has(TEST_WORDS, part));
-            }
+        let Some((program, arguments)) = words.split_first() else { continue };
+        let program = program.rsplit('/').next().unwrap_or_default();
+        if has("cd true", program) || (program == "echo" && !first.replace("$?", "").contains('$'))
+        {
+            continue;
         }
+
+        let mut arguments =
+            arguments.iter().take(4).filter(|word| !word.starts_with(['-', '"', '\'']));
+        let is_launched = has(LAUNCHERS, program) && arguments.any(|word| names_test(word));
+        let is_filter =
+            |stage: &str| has(FILTERS, stage.split_whitespace().next().unwrap_or_default());
+        if !(is_launched || names_test(program)) || !stages.all(is_filter) {
+            return false;
+        }
+        runs_test = true;
     }
     runs_test
 }
@@ -113,7 +129,13 @@ mod tests {
             ("rg check src", false),
             ("make; cat .env", false),
             ("python3 -c 'check = 1'", false),
-            ("env", false),
+            ("make test || cat .env", false),
+            ("pytest; env", false),
+            ("make & cat .env", false),
+            ("make | cat .env", false),
+            ("/bin/cat tests/keys.json", false),
+            ("echo $TOKEN && make", false),
+            ("psql test -c 'select 1'", false),
         ] {
             assert_eq!(super::is_test(command), counts, "{command}");
         }

@@ -40,7 +40,7 @@ fn of_all_results_only_the_end_of_the_last_test_is_kept() {
     assert_eq!(dialogue.edited_files(), ["a.py"]);
     assert_eq!(
         dialogue.to_text("ada").replace("  ok\n", ""),
-        "ada: Fix it.\nRan: make test (exit status 0)\nEdited: a.py\nRan: pytest | tail (exit status 0)\n\
+        "ada: Fix it.\nRan: make test (exit status 0)\nEdited: a.py\nRan: pytest | tail (exit status unknown)\n\
          Ran: cat .env (exit status 0)\nThe end of the last test or build: pytest | tail\n  a.py failed\n"
     );
 }

@@ -16,10 +16,11 @@ use messaging_ipc::shapes::{A2aObject, WorkerScope};
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::{access, clock};
 
+use super::resume::check_resumable;
 use super::serve::OfferServer;
 use super::start::WorkerRun;
 use super::{OfferConfig, OffersFile};
-use crate::{WorkerError, WorkerHarness};
+use crate::{WorkerError, WorkerHarness, worktrees};
 
 /// A copy's time limit, which is an offer's default.
 pub const COPY_LIMIT_SECONDS: u64 = 3_600;
@@ -61,21 +62,27 @@ pub async fn start_copy(
         agents: true,
         max: 1,
         copied_at: Some(clock::wall()),
+        copied_agent: Some(agent.name.clone()),
     };
     // The file changes first, because the call restarts the server, which reads it.
-    let is_stored = OffersFile::change(home_of(place)?, |offers| {
-        let earlier = offers.get(&name);
-        offer.key = earlier.map_or(&offer.key, |earlier| &earlier.key).clone();
-        let is_free = earlier.is_none_or(|earlier| earlier.copied_at.is_some());
-        offers.extend(is_free.then(|| (name.clone(), offer.clone())));
-        is_free
+    let home = home_of(place)?;
+    let replaced = OffersFile::change(home, |offers| match offers.get(&name) {
+        Some(earlier) if earlier.copied_at.is_none() => None,
+        earlier => {
+            offer.key = earlier.map_or(&offer.key, |earlier| &earlier.key).clone();
+            Some(offers.insert(name.clone(), offer.clone()))
+        }
     });
-    if !is_stored.map_err(|why| internal_error(why.0))? {
-        return Err(WorkerError::new(Code::InvalidState, format!("an offer has the name {name}")));
-    }
+    let taken = || WorkerError::new(Code::InvalidState, format!("an offer has the name {name}"));
+    let replaced = replaced.map_err(|why| internal_error(why.0))?.ok_or_else(taken)?;
 
     let params = CopyTask { id, offer_key: offer.key.clone(), name: name.clone() };
-    let task = client.call::<call::OfferCopy>(&params).await?;
+    let task = client.call::<call::OfferCopy>(&params).await.inspect_err(|_| {
+        let _ = OffersFile::change(home, |offers| match replaced {
+            Some(earlier) => offers.insert(name.clone(), earlier),
+            None => offers.remove(&name),
+        });
+    })?;
     let server = OfferServer::register(client.clone(), place.clone(), &name, &offer).await?;
     server.start_worker(&task).await?.map_err(|why| WorkerError::new(Code::InvalidState, why))?;
     server.worker_name(&task).await
@@ -86,20 +93,21 @@ pub async fn start_copy(
 pub async fn revise_result(
     client: &Client,
     place: &Place,
-    name: &SessionName,
+    (name, offer): (&SessionName, &OfferConfig),
     task: &OfferTask,
     result: &Ulid,
     instruction: String,
 ) -> Result<SessionName, WorkerError> {
-    let mut file = OffersFile::read(home_of(place)?).map_err(|why| internal_error(why.0))?;
-    let gone = |what: &str| WorkerError::new(Code::InvalidState, format!("its {what} is gone"));
-    let offer = file.offers.remove(name).ok_or_else(|| gone("offer"))?;
-    let server = OfferServer::register(client.clone(), place.clone(), name, &offer).await?;
-    let worker = server.find_worker(task).await?.ok_or_else(|| gone("worker"))?;
-    if !worker.cwd.as_deref().is_some_and(|folder| Path::new(folder).is_dir()) {
-        return Err(gone("worktree"));
-    }
-    worker.conversation.as_ref().ok_or_else(|| gone("conversation"))?;
+    let server = OfferServer::register(client.clone(), place.clone(), name, offer).await?;
+    let refuse = || {
+        WorkerError::new(
+            Code::InvalidState,
+            "its conversation or its worktree is gone, or its harness has changed",
+        )
+    };
+    let worker = server.find_worker(task).await?.filter(|worker| worker.conversation.is_some());
+    let worker = worker.ok_or_else(refuse)?;
+    check_resumable(&worktrees(place), offer, &worker).map_err(|_| refuse())?;
 
     let key = task.revision_key(result);
     let run = WorkerRun {

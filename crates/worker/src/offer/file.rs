@@ -59,6 +59,9 @@ pub struct OfferConfig {
     /// When the person last gave it a task, if it does an agent's tasks in a copy. No device can use such an offer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub copied_at: Option<Ms>,
+    /// That agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub copied_agent: Option<SessionName>,
 }
 
 /// A device that may use an offer.

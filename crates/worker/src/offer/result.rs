@@ -117,9 +117,14 @@ impl OfferServer<'_> {
     ) -> Result<Vec<String>, WorkerError> {
         let internal_error =
             |error: std::io::Error| WorkerError::new(Code::Internal, error.to_string());
-        let checkout = self.offer.cwd.clone();
+        let mut discarded = None;
+        if let Some(last) = worktree.last_sent_task()
+            && self.task(last).await.is_ok_and(|record| record.artifacts.is_empty())
+        {
+            discarded = Some(last);
+        }
         let source = worktree.clone();
-        let mut changes = run_blocking(move || source.portable_patch(&checkout, task))
+        let mut changes = run_blocking(move || source.portable_patch(task, discarded))
             .await?
             .map_err(internal_error)?;
         let base = &changes.span.base;

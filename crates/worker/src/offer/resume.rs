@@ -9,7 +9,6 @@ use messaging_harness::table::Harness;
 use messaging_ipc::call;
 use messaging_ipc::methods::offer::ListOfferTasks;
 use messaging_ipc::methods::offer::OfferTask;
-use messaging_ipc::params::KeyOnly;
 use messaging_ipc::shapes::Worker;
 
 use super::extension;
@@ -44,16 +43,9 @@ impl OfferServer<'_> {
         }
 
         // A task's worker is found by name, so only one open task may have that name.
-        let key_params = KeyOnly { key: self.offer.key.clone() };
-        for other in self
-            .client
-            .call::<call::OfferTasks>(&ListOfferTasks {
-                key: key_params.key,
-                worktree: self.offer.worktree,
-            })
-            .await?
-            .started
-        {
+        let params = ListOfferTasks { key: self.offer.key.clone(), worktree: self.offer.worktree };
+        let tasks = self.client.call::<call::OfferTasks>(&params).await?;
+        for other in tasks.started.into_iter().chain(tasks.in_review) {
             if self.worker_name(&other).await? == worker.name {
                 return Ok(Err(BUSY));
             }
@@ -64,7 +56,7 @@ impl OfferServer<'_> {
 }
 
 /// Checks that a worker has ended, and that the offer's current settings fit its folder and conversation.
-fn check_resumable(
+pub(super) fn check_resumable(
     worktrees: &WorktreeRegistry,
     offer: &OfferConfig,
     worker: &Worker,

@@ -108,7 +108,7 @@ impl MergeTarget {
         match &changes::blocking_files(&self.git(), changes, staged)?[..] {
             [] => Ok(()),
             names => Err(io::Error::other(format!(
-                "the merge would overwrite your uncommitted work in {}; commit or move it first",
+                "the merge would overwrite your uncommitted work in {}; commit or stash it first",
                 abbreviate_list(names)
             ))),
         }

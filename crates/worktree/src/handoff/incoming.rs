@@ -135,7 +135,7 @@ impl ReceivedBundle {
         let changes = changes::between(&git, &own, &self.snapshot)?;
         let checkout = &target.checkout;
         let ChangedScripts { unasked, of_hooks } =
-            ChangedScripts::find(&target, &CommitHooks::of(&target), &changes);
+            ChangedScripts::find(&target, &git, &CommitHooks::of(&target), &changes);
         let mut names: BTreeSet<_> = base::changed_settings(checkout, &changes, settings)?;
         names.extend(unasked.into_iter().chain(of_hooks));
         names.extend(scripts::changes_to(checkout, &scripts_named_in(checkout, all), &changes));

@@ -429,7 +429,7 @@ impl MergePlan {
     fn find_programs(&mut self) -> io::Result<()> {
         let hooks = self.applicable_hooks();
         let ChangedScripts { unasked: mut scripts, of_hooks } =
-            ChangedScripts::find(&self.target, &hooks, &self.changes);
+            ChangedScripts::find(&self.target, &self.target.git(), &hooks, &self.changes);
         let will_have_hooks = hooks.are_installed()
             || !scripts::changes_to(&self.target.main_checkout, &hooks.paths(), &self.changes)
                 .is_empty();

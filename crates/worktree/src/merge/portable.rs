@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
-use std::path::Path;
 
 use messaging_core::ids::Ulid;
 use messaging_runtime::files;
@@ -50,15 +49,18 @@ impl TaskPatchRange {
 }
 
 impl Worktree {
-    /// Returns the changes that no earlier task's result has [delivered](Self::mark_sent).
-    pub fn portable_patch(&self, cwd: &Path, task: Ulid) -> io::Result<PortablePatch> {
-        let (git, [base, now]) = self.diff_range(cwd)?;
+    /// Returns the changes that no earlier task's result has [delivered](Self::mark_sent). The result of the task
+    /// `discarded` has delivered none.
+    pub fn portable_patch(&self, task: Ulid, discarded: Option<Ulid>) -> io::Result<PortablePatch> {
+        let (git, [base, now]) = self.diff_range(self.checkout())?;
         let resolve_tree = |name: &str| {
             git.run(["rev-parse", "--verify", "--end-of-options", &format!("{name}^{{tree}}")])
         };
         let sent =
             self.read::<TaskPatchRange>(WorktreeRecordFile::Sent).filter(|sent| sent.base == base);
-        let from = sent.map(|sent| if sent.task == task { sent.from } else { sent.to });
+        let from = sent.map(|sent| {
+            if sent.task == task || Some(sent.task) == discarded { sent.from } else { sent.to }
+        });
         let from = from.filter(|from| *from != base).and_then(|from| resolve_tree(&from).ok());
         let span = TaskPatchRange {
             task,
@@ -91,6 +93,11 @@ impl Worktree {
     /// Makes the next task's patch start where this one ends.
     pub fn mark_sent(&self, span: &TaskPatchRange) -> io::Result<()> {
         self.write(WorktreeRecordFile::Sent, span)
+    }
+
+    /// Returns the task whose patch was last marked as sent.
+    pub fn last_sent_task(&self) -> Option<Ulid> {
+        self.read::<TaskPatchRange>(WorktreeRecordFile::Sent).map(|sent| sent.task)
     }
 
     /// Returns the branch that was checked out when the worktree was created.

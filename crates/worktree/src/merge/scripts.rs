@@ -61,8 +61,10 @@ pub(crate) struct ChangedScripts {
 }
 
 impl ChangedScripts {
+    /// `git` reads the objects of the changes.
     pub(crate) fn find(
         target: &MergeTarget,
+        git: &GitRunner<'_>,
         hooks: &CommitHooks,
         changes: &[GitFileChange],
     ) -> Self {
@@ -108,9 +110,8 @@ impl ChangedScripts {
             &[hooks.paths(), configured_hook_files, called_by_hooks(main_checkout, hooks)].concat(),
             changes,
         );
-        let git = target.git();
         of_hooks.extend(
-            changes.iter().filter(|change| configures_hooks(&git, change)).map(GitFileChange::name),
+            changes.iter().filter(|change| configures_hooks(git, change)).map(GitFileChange::name),
         );
         let folder = config
             .find("core.hookspath")

@@ -102,7 +102,8 @@ fn what_stays_behind_is_named_and_is_not_in_the_bundle() {
 
     let left = json!(["CLAUDE.local.md", "ignored", "large.bin", "nested/"]);
     assert_eq!(shop.json("bundle h ignored untracked gone")["left"], left);
-    assert!(!receive(&shop, "--agreed")["patches"].to_string().contains("hers"));
+    let patches = receive(&shop, "--agreed")["patches"].to_string();
+    assert!(patches.contains("+*.bin filter=lfs") && !patches.contains("hers"), "{patches}");
     assert_eq!(
         shop.sh(&format!("{RECEIVED}; cat CLAUDE.local.md staged; head -c 7 large.bin; ls")),
         "his\n1\n2\nversionCLAUDE.local.md\na\nlarge.bin\nstaged\nuntracked\n"
@@ -138,13 +139,14 @@ fn nothing_runs_or_changes_until_the_receiver_has_seen_the_settings_and_agreed()
     );
     shop.script("hooks/post-checkout", "touch ~/hooked");
     shop.sh("echo 'touch ~/set-up' > install.sh; echo x > server.sh; echo {} > sub/.mcp.json
-        echo '* filter=mine' > .gitattributes");
+        echo '{\"husky\": {}}' > package.json; echo '* filter=mine' > .gitattributes");
     shop.ok("bundle h");
     let before = colleagues_files(&shop);
     let ran = || shop.sh("cd ~; ls -d filtered hooked set-up 2> /dev/null || true");
 
     let shown = receive(&shop, "");
-    let settings = json!(["hooks/post-checkout", "install.sh", "server.sh", "sub/.mcp.json"]);
+    let settings =
+        json!(["hooks/post-checkout", "install.sh", "package.json", "server.sh", "sub/.mcp.json"]);
     assert_eq!((&shown["settings"], &shown["setup"]), (&settings, &json!("sh ./install.sh")));
     assert_eq!((colleagues_files(&shop), ran()), (before, String::new()));
 

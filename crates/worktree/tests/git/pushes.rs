@@ -312,7 +312,7 @@ fn commits_that_the_worker_pulled_are_neither_shown_nor_merged_as_its_own() {
 
         assert_eq!(worker.observed("files"), "A b");
         assert_eq!(shop.ok("diff w").matches("diff --git").count(), 1);
-        assert!(shop.ok("merge w").contains("has pulled commits from your remote"));
+        assert!(shop.ok("merge w").contains("builds on commits of your remote"));
         assert_eq!(shop.sh("git show --format= --name-only"), "b\n");
     }
 }

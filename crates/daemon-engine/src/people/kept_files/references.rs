@@ -24,9 +24,8 @@ const MAIL: &str = "(SELECT id, 0 AS bytes, from_person AS person, arrived_at AS
       WHERE role = 'requester' AND (instr(artifacts, 'messaging-file:') OR instr(status, 'messaging-file:'))
     UNION ALL SELECT id, 0, person, at, payload FROM held
       WHERE json_type(payload, '$.message.metadata.\"urn:messaging:ext:reply:v1\".handoff') = 'true'
-    UNION ALL SELECT id, 0, NULL, ts, message FROM sent_text JOIN sent USING (id)
-      WHERE id IN (SELECT coalesce(first_copy, id) FROM renewals CROSS JOIN sent USING (id))
-        AND instr(message, 'messaging-file:'))";
+    UNION ALL SELECT coalesce(first_copy, id), 0, NULL, min(ts), payload FROM renewals CROSS JOIN sent USING (id)
+      WHERE instr(payload, 'messaging-file:') GROUP BY 1)";
 
 /// One file of one message.
 #[derive(Debug)]

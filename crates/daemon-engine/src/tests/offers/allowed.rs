@@ -199,16 +199,44 @@ fn only_the_persons_terminal_gives_a_task_to_a_copy_and_no_device_learns_of_that
     assert!(held_id(&mut engines).is_null());
 
     engines.advance(10_000);
-    assert!(!engines.call(BOB, bob.conn, "contacts.list", json!({})).unwrap().to_string().contains("-copy"));
+    assert!(
+        !engines
+            .call(BOB, bob.conn, "contacts.list", json!({}))
+            .unwrap()
+            .to_string()
+            .contains("-copy")
+    );
     give_to(&mut engines, "alice/shop-copy@server", json!({"text": "Do more."}));
     let key = KEY.repeat(2);
     engines.call(SERVER, TYPED, "session.register", json!({"key": key, "agent": "offer"})).unwrap();
     let copies = TestSessionHandle { daemon: SERVER, conn: TYPED, key };
     assert_eq!(screen(&mut engines, &copies)["ready"], json!([task]));
 
+    give_to(&mut engines, "alice/shop@server", json!({"text": "Fix that too."}));
+    let second = copy(&mut engines, TYPED, "shop-copy").unwrap();
+    start_with_key(&mut engines, &copies.key, &second, "w").unwrap();
+
     // The person has not read an attachment, and a task whose worker never starts does not wait for ever.
     give_to(&mut engines, "alice/shop@server", json!({"raw": "YWJj", "filename": "a.txt"}));
     assert_eq!(copy(&mut engines, TYPED, "shop-copy").unwrap_err(), "not_found");
     engines.advance(300_000);
-    assert_rejected(&mut engines, &copies, &bob, &task["id"], "no worker was started");
+    assert_eq!(screen(&mut engines, &copies)["ready"], json!([second]));
+    assert!(status(&mut engines, &bob, &task["id"]).contains("no worker was started"));
+}
+
+#[test]
+fn a_task_fails_if_its_result_is_not_reviewed_within_a_week() {
+    let (mut engines, offer, bob) = with_worktrees("request");
+    let task = give(&mut engines, &bob);
+    allow_to_act(&mut engines).unwrap();
+    let ready = screen(&mut engines, &offer)["ready"][0].clone();
+    start(&mut engines, &ready, "w").unwrap();
+    engines
+        .ask(&offer, "task.update", json!({"taskId": task, "state": "TASK_STATE_COMPLETED"}))
+        .unwrap();
+    assert_eq!(screen(&mut engines, &offer)["inReview"], json!([ready]));
+
+    engines.doze(8 * 86_400_000);
+    assert_eq!(screen(&mut engines, &offer)["started"], json!([]));
+    assert!(status(&mut engines, &bob, &task).contains("not reviewed"));
 }

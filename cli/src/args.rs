@@ -78,6 +78,45 @@ pub(crate) fn parse(args: &[OsString]) -> Result<CliArgs, clap::Error> {
     Ok(CliArgs { path, ..CliArgs::from_arg_matches(&matches)? })
 }
 
+/// A value that was typed without an option.
+pub(crate) struct PositionalValue {
+    pub(crate) text: String,
+    pub(crate) may_be_id: bool,
+    pub(crate) may_be_name: bool,
+}
+
+/// Lists the positional values of a command line that parses.
+pub(crate) fn positional_values(args: &[OsString]) -> Vec<PositionalValue> {
+    let root = input::with_readers(definition_for_args(args));
+    let Ok(matches) = root.clone().try_get_matches_from(input::with_values_joined(args)) else {
+        return Vec::new();
+    };
+    let (mut command, mut matches) = (&root, &matches);
+    while let Some((inner, inner_matches)) =
+        matches.subcommand().and_then(|(name, inner)| Some((command.find_subcommand(name)?, inner)))
+    {
+        (command, matches) = (inner, inner_matches);
+    }
+
+    let takes_task = ["check", "diff", "discard", "log", "merge", "pr", "stop", "wait"]
+        .contains(&command.get_name());
+    let values_of = |arg: &clap::Arg| {
+        let label =
+            arg.get_value_names().into_iter().flatten().next().map_or("", |name| name.as_str());
+        let may_be_id = takes_task || label.split('|').any(|part| matches!(part, "ID" | "TASK"));
+        let may_be_name = !["TEXT", "QUESTION", "NOTE", "PROMPT", "REASON"]
+            .iter()
+            .any(|word| label.starts_with(word));
+        let values = matches.get_raw(arg.get_id().as_str()).into_iter().flatten();
+        values.map(move |text| PositionalValue {
+            text: text.to_string_lossy().into_owned(),
+            may_be_id,
+            may_be_name,
+        })
+    };
+    command.get_positionals().flat_map(values_of).collect()
+}
+
 /// Builds a clap definition with only the first command that `args` name.
 ///
 /// Any input that it accepts parses the same with the full definition, because only the same global

@@ -58,6 +58,7 @@ mod status;
 mod task;
 mod tau;
 mod team;
+mod teams;
 pub(crate) mod ui;
 mod uninstall;
 mod version;
@@ -150,6 +151,7 @@ pub(crate) enum CliCommand {
     Share(share::ShareArgs),
     #[command(subcommand)]
     Team(team::TeamCommand),
+    Teams(teams::TeamsArgs),
     #[command(subcommand)]
     Tau(tau::TauCommand),
     #[command(subcommand)]
@@ -185,7 +187,7 @@ pub(crate) enum CliCommand {
 impl CliCommand {
     /// Each command's argument builder by name, so that one command can be parsed without building
     /// the others.
-    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 76] = [
+    pub(crate) const GRAMMARS: [(&str, ClapAugmentFn); 77] = [
         ("init", init::InitArgs::augment_args),
         ("invite", invite::InviteArgs::augment_args),
         ("join", join::JoinArgs::augment_args),
@@ -240,6 +242,7 @@ impl CliCommand {
         ("offer", offer::OfferCommand::augment_subcommands),
         ("share", share::ShareArgs::augment_args),
         ("team", team::TeamCommand::augment_subcommands),
+        ("teams", teams::TeamsArgs::augment_args),
         ("tau", tau::TauCommand::augment_subcommands),
         ("scp", scp::ScpCommand::augment_subcommands),
         ("login", login::LoginArgs::augment_args),
@@ -341,6 +344,7 @@ impl CliCommand {
             Self::Share(args) => args.run(context).await,
             Self::Offer(command) => command.run(context).await,
             Self::Team(command) => command.run(context).await,
+            Self::Teams(command) => command.run(context).await,
             Self::Tau(command) => command.run(context).await,
             // `serve` is handled earlier, before the async runtime starts.
             Self::Scp(_) => scp::status(context),

@@ -11,3 +11,4 @@ pub(crate) mod phone_page;
 pub(crate) mod protected_folders;
 pub(crate) mod status_report;
 pub(crate) mod tailscale;
+pub(crate) mod uninstall;

@@ -27,6 +27,7 @@ use crate::invocation::access;
 use crate::invocation::environment::CliEnvironment;
 use crate::invocation::globals::GlobalArgs;
 use crate::remedy;
+use crate::teams::ChosenTeam;
 use crate::terminal::render::{self, KeyValueList};
 use crate::terminal::screen::OutputSettings;
 use crate::terminal::screen::wrap_for_stderr;
@@ -48,6 +49,7 @@ pub(crate) struct CliContext {
     /// The properties of stdout.
     pub(crate) screen: OutputSettings,
     caller: OnceLock<ProcessCallerKind>,
+    team: OnceLock<Result<Option<ChosenTeam>, CliError>>,
     /// Set once the command has lost its daemon during a wait. The wait goes on with whichever version comes back.
     has_lost_daemon: OnceLock<()>,
 }
@@ -64,6 +66,7 @@ impl CliContext {
             environment,
             screen,
             caller: OnceLock::new(),
+            team: OnceLock::new(),
             has_lost_daemon: OnceLock::new(),
         }
     }
@@ -98,9 +101,38 @@ impl CliContext {
         if self.caller().is_agent() { text.replace('<', "\\u003c") } else { text }
     }
 
-    /// Returns the absolute home folder: `--home`, else `MESSAGING_HOME`, else the parent of the
-    /// socket folder, else `~/.messaging`.
+    /// Returns the absolute home folder of the command's team.
     pub(crate) fn home(&self) -> Result<PathBuf, CliError> {
+        self.team()?.map_or_else(|| self.setup_home(), |chosen| Ok(chosen.home()))
+    }
+
+    /// Returns the command's team, if a table of teams decides it.
+    pub(crate) fn team(&self) -> Result<Option<&ChosenTeam>, CliError> {
+        self.team
+            .get_or_init(|| ChosenTeam::choose(self))
+            .as_ref()
+            .map(Option::as_ref)
+            .map_err(Clone::clone)
+    }
+
+    /// Returns a copy of the context for another team, or with `None` for the home that harnesses are set up for.
+    pub(crate) fn with_team(&self, team: Option<ChosenTeam>) -> Self {
+        self.caller();
+        Self { team: OnceLock::from(Ok(team)), ..self.clone() }
+    }
+
+    /// Whether an option or a variable names the home or its sockets.
+    pub(crate) const fn has_named_home(&self) -> bool {
+        let Self { globals, environment, .. } = self;
+        globals.home.is_some()
+            || globals.run.is_some()
+            || environment.home.is_some()
+            || environment.run.is_some()
+    }
+
+    /// Returns the home that harnesses are set up for: `--home`, else `MESSAGING_HOME`, else the parent of the socket
+    /// folder, else `~/.messaging`.
+    pub(crate) fn setup_home(&self) -> Result<PathBuf, CliError> {
         let configured_home =
             self.globals.home.as_ref().or(self.environment.home.as_ref()).cloned();
         let default_home = || self.environment.user.as_ref().map(|user| user.join(".messaging"));
@@ -121,6 +153,7 @@ impl CliContext {
         let mut new_context = self.clone();
         new_context.globals.home = Some(home);
         new_context.globals.run = None;
+        new_context.team = OnceLock::from(Ok(None));
         new_context
     }
 
@@ -141,7 +174,9 @@ impl CliContext {
     /// of messaging's folder.
     pub(crate) fn socket_location(&self) -> Result<Place, CliError> {
         let place = match (&self.globals.run, &self.globals.home, &self.environment.run) {
-            (Some(run), _, _) | (None, None, Some(run)) => Place::run(&absolute_path(run.clone())?),
+            (Some(run), _, _) | (None, None, Some(run)) if self.globals.in_team.is_none() => {
+                Place::run(&absolute_path(run.clone())?)
+            }
             _ => Place::home(&self.home()?),
         };
         Ok(place.trusting(self.daemon_uid()?))

@@ -14,7 +14,7 @@
 //! `help` explains the commands.
 //! # What some commands share
 //! A command may run another through its `…Args` type. Everything else that two commands need is in a folder that is
-//! named for its subject: `mail`, `why`, `people`, `agents`, `computer` or `demo`.
+//! named for its subject: `mail`, `why`, `people`, `agents`, `teams`, `computer` or `demo`.
 #![forbid(unsafe_code)]
 
 mod agents;
@@ -33,6 +33,7 @@ mod mail;
 mod people;
 mod program;
 mod remedy;
+mod teams;
 mod terminal;
 mod usage;
 mod why;

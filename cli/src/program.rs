@@ -17,6 +17,7 @@ use crate::help::shell_completion;
 use crate::invocation::access;
 use crate::invocation::environment::CliEnvironment;
 use crate::invocation::event_loop::build_runtime;
+use crate::teams::routing;
 use crate::terminal::render::CliOutput;
 use crate::terminal::screen::OutputSettings;
 use crate::{input, usage};
@@ -55,7 +56,10 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
     let screen = OutputSettings::detect(&cli.globals, &environment);
     let mut context = CliContext::new(cli.globals, environment, screen);
     if matches!(cli.command, CliCommand::Hook(_) | CliCommand::Ui(_)) {
-        diagnostics::redirect_to_file(context.home().ok().as_deref());
+        diagnostics::redirect_to_file(context.setup_home().ok().as_deref());
+    }
+    if let Err(fault) = routing::check(&context, &cli.path) {
+        return print_outcome(&context, Err(fault)).into();
     }
     if let Err(fault) = access::check_access(&context, &cli.path) {
         return print_outcome(&context, Err(fault)).into();
@@ -86,7 +90,7 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
     };
     let outcome = runtime.block_on(async {
         tokio::select! {
-            outcome = cli.command.run(&context, siblings) => Some(outcome),
+            outcome = routing::run(&context, cli.command, &cli.path, &args, siblings) => Some(outcome),
             _ = tokio::signal::ctrl_c() => None,
         }
     });

@@ -138,6 +138,7 @@ impl DaemonInstance {
         servers.extend(config.scp.clone().map(ChildServerKind::Scp));
         let deployment = config.deployment;
         let notify = config.notify.clone();
+        let shows_window_lines = config.shows_window_lines;
         let spool = FileSpool { folder: home.root().join("files"), limit: config.local_file_bytes };
         let kept = KeptFileFolder {
             folder: home.root().join("chat-files"),
@@ -205,6 +206,7 @@ impl DaemonInstance {
         let engine_thread = DaemonEngineThread {
             notifier: NotificationDispatcher::start(
                 notify,
+                shows_window_lines,
                 services.notification.clone(),
                 waker.environment(),
                 &log,

@@ -11,11 +11,13 @@ mod desktop;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use messaging_core::ids::Label;
 use messaging_core::peer_text::PeerText;
 use messaging_daemon_engine::UserNotification;
 use messaging_daemon_engine::config::NotifyConfig;
 use messaging_daemon_engine::events::LogEvent;
 use messaging_daemon_engine::wake::{WakeAttemptOutcome, WakeCommand};
+use messaging_harness::teams::{self, TeamTable};
 use messaging_runtime::log::JsonLogger;
 use serde_json::json;
 use tokio::sync::{mpsc, watch};
@@ -36,6 +38,7 @@ impl NotificationDispatcher {
     /// Starts a task for each destination. Must be called in a tokio runtime.
     pub(crate) fn start(
         settings: NotifyConfig,
+        shows_window_lines: bool,
         page: watch::Sender<String>,
         places: &Arc<WakeEnvironment>,
         log: &JsonLogger,
@@ -44,11 +47,13 @@ impl NotificationDispatcher {
         let destinations =
             desktop.into_iter().chain(settings.command.map(NotificationTarget::Command));
         let destinations = destinations.chain([NotificationTarget::Page(page)]);
+        let destinations =
+            destinations.chain(shows_window_lines.then_some(NotificationTarget::OtherTeams));
         let start = |destination: NotificationTarget| {
             let shared = Arc::new((destination, Arc::clone(places), log.clone()));
             spawn_delivery_task(move |burst| {
                 let shared = Arc::clone(&shared);
-                async move { shared.0.deliver(&burst, &shared.1, &shared.2).await }
+                async move { shared.0.deliver(burst, &shared.1, &shared.2).await }
             })
         };
         Self(destinations.map(start).collect())
@@ -91,28 +96,38 @@ struct NotificationBatch {
     /// The most urgent one; among equals, the latest.
     lead: UserNotification,
     count: u64,
+    /// The person's name for this team, if they are in several.
+    team: Option<Label>,
 }
 
 impl NotificationBatch {
     fn merge(earlier: Option<Self>, new: &UserNotification) -> Self {
         match earlier {
-            Some(Self { lead, count }) if lead.kind > new.kind => Self { lead, count: count + 1 },
-            _ => Self { lead: new.clone(), count: earlier.map_or(0, |burst| burst.count) + 1 },
+            Some(burst) if burst.lead.kind > new.kind => Self { count: burst.count + 1, ..burst },
+            _ => Self {
+                lead: new.clone(),
+                count: earlier.map_or(0, |burst| burst.count) + 1,
+                team: None,
+            },
         }
     }
 
     fn title(&self) -> String {
+        let team = self.team.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
         match self.count - 1 {
-            0 => self.lead.title.clone(),
-            more => format!("{} (and {more} more)", self.lead.title),
+            0 => format!("{team}{}", self.lead.title),
+            more => format!("{team}{} (and {more} more)", self.lead.title),
         }
     }
 
     /// Formats the burst as one line of JSON.
     fn to_json_line(&self) -> String {
         let UserNotification { kind, id, from, at, .. } = &self.lead;
-        let line = json!({"kind": kind, "id": id, "from": from, "title": self.title(),
+        let mut line = json!({"kind": kind, "id": id, "from": from, "title": self.title(),
             "text": self.text(), "count": self.count, "at": at});
+        if let Some(name) = &self.team {
+            line["team"] = name.as_str().into();
+        }
         line.to_string()
     }
 
@@ -125,12 +140,30 @@ enum NotificationTarget {
     Desktop,
     Command(Vec<String>),
     Page(watch::Sender<String>),
+    /// The windows of the agents in the person's other teams.
+    OtherTeams,
 }
 
 impl NotificationTarget {
     /// Delivers a burst once. A failure is logged; `messaging notices` still lists everything.
-    async fn deliver(&self, burst: &NotificationBatch, places: &WakeEnvironment, log: &JsonLogger) {
+    async fn deliver(
+        &self,
+        mut burst: NotificationBatch,
+        places: &WakeEnvironment,
+        log: &JsonLogger,
+    ) {
+        let listed = TeamTable::around(&places.home).ok().flatten();
+        burst.team = listed.filter(|(table, _)| table.has_several()).map(|(_, team)| team.name);
         let (through, argv, line) = match self {
+            Self::OtherTeams => {
+                if burst.team.is_some() && teams::news::announce(&places.home).is_err() {
+                    log::write(
+                        log,
+                        &LogEvent::NotifyFailed { through: "window", outcome: "failed" },
+                    );
+                }
+                return;
+            }
             Self::Desktop => {
                 let title = burst.title();
                 let text = burst.text().unwrap_or_default();

@@ -35,7 +35,7 @@ pub(crate) struct WakeAttemptRunner {
 pub(crate) struct WakeEnvironment {
     pub(crate) environment: DaemonEnvironment,
     /// The daemon's home, which commands get as `MESSAGING_HOME`.
-    home: PathBuf,
+    pub(crate) home: PathBuf,
 }
 
 impl WakeAttemptRunner {

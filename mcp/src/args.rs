@@ -9,7 +9,10 @@ use messaging_client::Place;
 use messaging_core::ids::{ChannelName, ClientKind, PersonId, SessionName};
 use messaging_core::input;
 use messaging_harness::attach::AttachmentPolicy;
+use messaging_harness::table::Harness;
+use messaging_harness::teams::{ListedTeam, TeamSeeker, TeamTable};
 use messaging_harness::workspace::AgentWorkspace;
+use messaging_runtime::home_file::HomeFileError;
 use messaging_runtime::variables::variable;
 use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 
@@ -25,7 +28,7 @@ use messaging_tools::{ANSWER_BYTES, LEAST_ANSWER_BYTES};
 #[derive(Debug, Parser)]
 #[command(name = "messaging-mcp", version, verbatim_doc_comment)]
 pub(crate) struct McpServerArgs {
-    /// Use this home folder [default: ~/.messaging]
+    /// Use this home folder [default: that of the current folder's team, or ~/.messaging]
     #[arg(long, value_name = "DIR")]
     home: Option<PathBuf>,
     /// Look for the daemon's sockets here instead of in the home
@@ -92,6 +95,8 @@ pub(crate) struct McpEnvironment {
     ticket: Option<OsString>,
     user: Option<PathBuf>,
     pub(crate) folder: Option<PathBuf>,
+    /// The table that has chosen `home`, and that home's row.
+    pub(crate) team: Option<(TeamTable, ListedTeam)>,
 }
 
 impl McpEnvironment {
@@ -105,7 +110,25 @@ impl McpEnvironment {
             ticket: variable("MESSAGING_SESSION_TICKET"),
             user: std::env::home_dir().filter(|user| !user.as_os_str().is_empty()),
             folder: std::env::current_dir().ok(),
+            team: None,
         }
+    }
+
+    /// Takes the home from the table of teams, unless an option or a variable names one.
+    pub(crate) fn choose_team(&mut self, args: &McpServerArgs) -> Result<(), HomeFileError> {
+        let is_named =
+            args.home.is_some() || args.run.is_some() || self.home.is_some() || self.run.is_some();
+        let Some(user) = self.user.as_ref().filter(|_| !is_named) else { return Ok(()) };
+        let Some(table) = TeamTable::read(&user.join(".messaging"))? else { return Ok(()) };
+        let seeker = TeamSeeker::Server(Harness::parse(args.agent.as_str()));
+        let team = table.of_this_process(seeker, self.folder.as_deref())?.clone();
+        self.home = Some(table.home_of(&team).into());
+        self.team = Some((table, team));
+        Ok(())
+    }
+
+    pub(crate) fn has_no_team(&self) -> bool {
+        self.team.as_ref().is_some_and(|(_, team)| team.is_none())
     }
 }
 

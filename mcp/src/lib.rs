@@ -38,6 +38,7 @@ use std::time::Duration;
 use clap::{CommandFactory as _, Parser as _};
 use messaging_core::{b64, random};
 use messaging_harness::session_file;
+use messaging_harness::teams::ListedTeam;
 use messaging_ipc::event::Event;
 use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::fatal;
@@ -85,11 +86,23 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
     let log = JsonLogger::stderr(if args.verbose { LogSeverity::Info } else { LogSeverity::Warn });
     log.install();
     fatal::exit_on_panic(log.clone(), "mcp.fatal");
-    let environment = McpEnvironment::read();
-    if args.start_daemon
-        && let Some(home) = args.own_home(&environment)
-    {
-        autostart::start_daemon(&home);
+    let mut environment = McpEnvironment::read();
+    if let Err(error) = environment.choose_team(&args) {
+        return report_error(USAGE, &format!("invalid_state: {}", error.0));
+    }
+    if let Some(home) = args.own_home(&environment) {
+        if environment.has_no_team() {
+            // The session file belongs under the first home's deny rule.
+            let _ = messaging_runtime::files::create_private_folders(&home);
+        } else if args.start_daemon {
+            autostart::start_daemon(&home);
+        }
+    }
+    if let Some((table, own)) = environment.team.as_ref().filter(|_| args.start_daemon) {
+        // Without a service, nothing else would fetch the other teams' mail after a reboot.
+        let homes: Vec<_> =
+            table.teams().filter(|team| *team != own).map(|team| table.home_of(team)).collect();
+        std::thread::spawn(move || homes.iter().for_each(|home| autostart::start_daemon(home)));
     }
     if let Ok(place) = args.daemon_location(&environment) {
         let worker_channels = session_file::worker::channels(&place);
@@ -130,6 +143,8 @@ struct PreparedMcpServer {
     asks: mpsc::Receiver<McpUpgradeRequest>,
     instance: String,
     handover: McpUpgradeHandover,
+    /// The server's row in the table of teams, if there is one.
+    team: Option<ListedTeam>,
 }
 
 impl PreparedMcpServer {
@@ -185,17 +200,21 @@ impl PreparedMcpServer {
         tools.restore_state(&handover.memory);
 
         let host_process = McpHostProcess::from_predecessor(handover.host);
-        let server = McpServer::new(
+        let mut server = McpServer::new(
             McpConversationSessions::new(Arc::clone(&tools), options),
             args,
             host_process.clone(),
         );
-        Ok(Self { tools, server, met: host_process, heard, asks, instance, handover })
+        if environment.has_no_team() {
+            server = server.without_tools();
+        }
+        let team = environment.team.as_ref().map(|(_, team)| team.clone());
+        Ok(Self { tools, server, met: host_process, heard, asks, instance, handover, team })
     }
 
     /// Serves until the host is gone or a signal comes.
     async fn serve(self) {
-        let Self { tools, server, met, heard, asks, instance, handover } = self;
+        let Self { tools, server, met, heard, asks, instance, handover, team } = self;
 
         let (to_push, pushed) = mpsc::channel(HEARD);
         tokio::spawn(conversations::forward_events(Arc::downgrade(&tools), heard, move |event| {
@@ -213,6 +232,13 @@ impl PreparedMcpServer {
             // Register the session after the host's first request of any kind, so that others can
             // see it.
             host.wait_for_first_message().await;
+            if let Some(team) = team {
+                // Even without a daemon, the session file tells hooks and commands this agent's team.
+                registration_tools.link().key();
+                if team.is_none() {
+                    std::future::pending::<()>().await;
+                }
+            }
             registration_tools.link().stay_registered().await;
         });
 

@@ -108,6 +108,12 @@ impl McpServer {
         }
     }
 
+    /// Offers nothing, for an agent in a folder of no team.
+    pub(crate) fn without_tools(mut self) -> Self {
+        self.config.instructions = None;
+        Self { list: Arc::default(), ..self }
+    }
+
     /// Whether a call that uses files may run. A worker is restricted by default, because its tools
     /// are pre-approved and no person can be asked.
     fn may_use_files(&self, question: String) -> bool {
@@ -230,6 +236,9 @@ impl ServerHandler for McpServer {
     ) -> Result<ListToolsResult, ErrorData> {
         self.record_request(&context);
         let mut tools = self.list.as_ref().clone();
+        if tools.is_empty() {
+            return Ok(ListToolsResult::with_all_items(tools));
+        }
         if self.offers_why() && !self.is_worker() {
             tools.push(why::definition());
         }

@@ -14,6 +14,7 @@ use messaging_core::peer_text::{neutral, one_line};
 use messaging_harness::provider::window::WindowProvider;
 use messaging_harness::session_file::{self, LoadedSessionFile};
 use messaging_harness::table::Harness;
+use messaging_harness::teams::TeamTable;
 use messaging_harness::why_tool;
 use messaging_ipc::call;
 use messaging_ipc::methods::why::{CheckWhy, WhyAccess, WhyRefusal};
@@ -46,6 +47,8 @@ struct WhyArguments {
 struct WhySearch {
     harness: ShareHarness,
     folder: PathBuf,
+    /// The home whose team's conversations are searched. A host's daemon has none.
+    home: Option<PathBuf>,
     provider: WindowProvider,
     /// The folders in which a window may have saved conversations of another provider among this one's.
     mixed_folders: Vec<PathBuf>,
@@ -138,7 +141,11 @@ impl WhySearch {
             .collect();
         let mixed_folders =
             provider.folders_with_other_provider(link.place(), harness.table_entry());
-        Ok(Self { harness, folder, provider, mixed_folders, access, colleagues })
+        let home = link.place().home_folder().map(PathBuf::from);
+        if let Some(Err(error)) = home.as_deref().map(TeamTable::around) {
+            return Err(tool_error(Code::InvalidState, error.0, "tell your person."));
+        }
+        Ok(Self { harness, folder, home, provider, mixed_folders, access, colleagues })
     }
 
     fn run(&self, arguments: &WhyArguments) -> Result<String, PlaceError> {
@@ -176,7 +183,10 @@ impl WhySearch {
             harness: self.harness,
             path: self.provider.settings_folder().to_owned(),
         };
-        let mut catalog = TranscriptCatalog::read(&[settings]);
+        let mut catalog = match &self.home {
+            Some(home) => TranscriptCatalog::read_for_team(&[settings], home).unwrap_or_default(),
+            None => TranscriptCatalog::read(&[settings]),
+        };
 
         let mixed_roots: Vec<_> = self
             .mixed_folders

@@ -5,7 +5,7 @@ mod fix;
 
 use serde_json::{Value, json};
 
-use crate::computer::health::{DoctorCheck, DoctorCheckStatus, run_checks};
+use crate::computer::health::{DoctorCheck, DoctorCheckStatus, run_checks_of_every_team};
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
@@ -16,7 +16,7 @@ use crate::terminal::render::CliOutput;
 /// Find problems in this device's setup, and suggest a fix
 ///
 /// Checks messaging's folder, the daemon, the relay, a tau address, and each coding harness that is set up for you or for the
-/// current project. Problems come last, the worst first. Exits with status 9 if a check fails; warnings do not count.
+/// current project, in every team that you are in. Problems come last, the worst first. Exits with status 9 if a check fails; warnings do not count.
 ///
 /// Examples:
 ///   messaging doctor
@@ -41,7 +41,7 @@ impl DoctorArgs {
             return Ok(CliOutput::declined());
         }
         staging::note_staged_sign_in(context).await;
-        Ok(self.build_report(context, &run_checks(context).await?))
+        Ok(self.build_report(context, &run_checks_of_every_team(context).await?))
     }
 
     fn build_report(&self, context: &CliContext, checks: &[DoctorCheck]) -> CliOutput {

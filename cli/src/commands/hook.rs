@@ -7,6 +7,7 @@ use std::time::Duration;
 use messaging_harness::hook::{self, HookOptions, MOST_WAIT, SenderPattern};
 use messaging_harness::input::Harness;
 use messaging_harness::note::{HookNoteLimits, LEAST_BYTES, MOST_BYTES};
+use messaging_harness::teams::DaemonLocation;
 use messaging_harness::wake;
 
 use crate::context::CliContext;
@@ -79,9 +80,14 @@ impl HookArgs {
     /// Runs the hook. It starts no async runtime and prints nothing besides the hook's output.
     pub(crate) fn run(self, context: &CliContext) -> ExitCode {
         let harness = self.harness;
-        let socket_location = context.socket_location().ok();
+        // Only the event says which conversation's team is meant.
+        let daemon = if context.has_named_home() {
+            context.socket_location().map(DaemonLocation::Named).ok()
+        } else {
+            context.setup_home().map(DaemonLocation::ByTeam).ok()
+        };
         if self.wait {
-            return wake::run(harness, socket_location.as_ref());
+            return wake::run(harness, daemon.as_ref());
         }
         let cli_args = std::env::args_os().map(|word| word.to_string_lossy().into_owned());
         let options = HookOptions {
@@ -94,7 +100,7 @@ impl HookArgs {
             waiter: self.wake.then(|| cli_args.chain(["--wait".to_owned()]).collect()),
             wait_workers: Duration::from_secs(self.wait_workers),
         };
-        hook::run(harness, socket_location.as_ref(), &options);
+        hook::run(harness, daemon.as_ref(), &options);
         ExitCode::SUCCESS
     }
 }

@@ -39,6 +39,7 @@ use crate::people::devices::history;
 use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 use crate::people::team::token::RendezvousTokenArgs;
 use crate::people::team::{reach, relay};
+use crate::teams::further::FurtherTeamPlan;
 use crate::terminal::prompt::plan;
 use crate::terminal::render::{self, CliOutput, KeyValueList, path};
 use crate::why::history_retention;
@@ -122,13 +123,14 @@ impl InitArgs {
         let options = InitTeamOptions {
             person: self.person,
             label: self.label,
+            team_name: None,
             invite,
             may_rejoin: false,
             relay: self.relay.map(|url| relay::with_tls_if_pinned(url, self.key)),
             key: self.key,
             route: self.route,
         };
-        self.steps.set_up(context, options, "messaging init").await
+        self.steps.set_up(context, options, "messaging init", None).await
     }
 }
 
@@ -148,8 +150,10 @@ impl InitStepsArgs {
         context: &CliContext,
         options: InitTeamOptions,
         command: &str,
+        further: Option<&FurtherTeamPlan>,
     ) -> Result<CliOutput, CliError> {
-        let plan = self.plan(context, options).await?;
+        let mut plan = self.plan(context, options).await?;
+        plan.steps.splice(..0, further.map(|further| further.introduce("join")));
         if self.explain {
             return Ok(plan::explain(context, &plan.steps));
         }
@@ -158,7 +162,11 @@ impl InitStepsArgs {
         }
         let offer_history =
             async || if self.no_setup { Ok(()) } else { history_retention::offer(context).await };
-        plan.apply(context, offer_history).await
+        let enter = plan.apply(context, offer_history);
+        match further {
+            Some(further) => further.apply(enter).await,
+            None => enter.await,
+        }
     }
 }
 
@@ -346,7 +354,9 @@ fn offers_notifications(
     context: &CliContext,
     startup: &DaemonStartupPlan,
 ) -> Result<bool, CliError> {
+    // A further team takes the first one's choice.
     Ok(context.environment.desktop
+        && context.team()?.is_none_or(|chosen| chosen.row.is_first())
         && !startup.is_running
         && ConfigFile::read(&context.home()?)?.get(&["notify", "desktop"])?.is_none())
 }

@@ -2,7 +2,7 @@
 //! Spec: §11, §4 "Invites", §7 "Routes"
 
 use messaging_core::code::Code;
-use messaging_core::ids::{Label, RosterPerson};
+use messaging_core::ids::{Label, RosterPerson, TeamName};
 use messaging_runtime::hosting::HostedRelayConfig;
 
 use super::init::InitStepsArgs;
@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::people::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
 use crate::people::team::invitee::InviteeArgs;
 use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
+use crate::teams::further::FurtherTeamArgs;
 use crate::terminal::prompt::plan::{confirm_briefly, explain};
 use crate::terminal::render::CliOutput;
 
@@ -20,6 +21,8 @@ use crate::terminal::render::CliOutput;
 ///
 /// On a new device, this first does everything that `messaging init` does. If your team has no relay, it offers to host
 /// one here, which the others reach through a rendezvous server. It shows the plan and asks once.
+///
+/// With --new-team or --folder, it starts a further team, for the agents in one folder.
 ///
 /// MESSAGING_RENDEZVOUS is the default of --rendezvous. Without either, the plan proposes the public servers of the
 /// company n0, which --yes alone never accepts.
@@ -31,6 +34,7 @@ use crate::terminal::render::CliOutput;
 ///   messaging invite bob
 ///   messaging invite bob --person ada --rendezvous https://iroh.example --yes
 ///   messaging invite bob --address 100.64.0.7
+///   messaging invite carol --new-team globex
 ///
 /// See also: messaging join, messaging team host, messaging team revoke, messaging device add
 #[derive(Debug, clap::Args)]
@@ -47,13 +51,27 @@ pub(crate) struct InviteArgs {
     #[arg(long, value_name = "LABEL")]
     label: Option<Label>,
     #[command(flatten)]
+    further: FurtherTeamArgs,
+    #[command(flatten)]
     steps: InitStepsArgs,
 }
 
 impl InviteArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         self.invitee.check_name()?;
+        let further = if self.further.is_given() {
+            Some(self.further.plan(context, None).await?)
+        } else {
+            None
+        };
+        let context = further.as_ref().map_or(context, |further| &further.context);
+        crate::teams::require_team(context)?;
+        let team_name = further
+            .as_ref()
+            .map(|further| TeamName::parse(further.team.row.name.as_str()))
+            .transpose()?;
         let options = || InitTeamOptions {
+            team_name: team_name.clone(),
             person: self.person.clone(),
             label: self.label.clone(),
             ..InitTeamOptions::default()
@@ -74,6 +92,7 @@ impl InviteArgs {
             let mut startup_plan = DaemonStartupPlan::plan(context, false).await?;
             let mut steps =
                 init_plan.as_ref().map_or_else(|| startup_plan.steps(), |plan| plan.steps.clone());
+            steps.splice(..0, further.as_ref().map(|further| further.introduce("start")));
             steps.extend(hosting_plan.steps());
             steps.push(format!("Print an invitation for {}", self.invitee.name));
             if self.steps.explain {
@@ -87,7 +106,13 @@ impl InviteArgs {
 
             let host = async || apply_hosting(context, hosting_plan).await;
             match init_plan {
-                Some(plan) => setup_report = Some(plan.apply(context, host).await?),
+                Some(plan) => {
+                    let enter = plan.apply(context, host);
+                    setup_report = Some(match &further {
+                        Some(further) => further.apply(enter).await?,
+                        None => enter.await?,
+                    });
+                }
                 None => {
                     startup_plan.apply(context).await?;
                     host().await?;

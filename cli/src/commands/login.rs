@@ -15,7 +15,9 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Binding, Cause, RealmKind};
 
 use super::init::InitStepsArgs;
+use crate::computer::control::startup::DaemonStartupPlan;
 use crate::computer::health::harnesses;
+use crate::computer::network::NetworkVariablesPlan;
 use crate::computer::status_report::current_relay_error_cause;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -26,6 +28,7 @@ use crate::people::account::sign_in::{self, POLL_TIMEOUT, describe_identity, wai
 use crate::people::account::staging::SignInStep;
 use crate::people::devices::{DeviceLabelArgs, history};
 use crate::people::team::membership::InitTeamOptions;
+use crate::teams::further::{FurtherTeamArgs, host_of};
 use crate::terminal::prompt::plan::confirm;
 use crate::terminal::render::CliOutput;
 
@@ -40,6 +43,8 @@ use crate::terminal::render::CliOutput;
 ///
 /// After success, a personal team from `messaging init` is archived, under archive/ in messaging's folder. In a terminal,
 /// the first sign-in then offers to set up your coding agents, as `messaging init` does.
+///
+/// With --new-team or --folder, you keep your teams, and the directory is for the agents in one folder.
 ///
 /// Examples:
 ///   messaging login relay.example
@@ -70,6 +75,8 @@ struct LoginStartArgs {
     directory: Option<RelayUrl>,
     #[command(flatten)]
     named: DeviceLabelArgs,
+    #[command(flatten)]
+    further: FurtherTeamArgs,
     /// Sign in again even if this device is already signed in
     #[arg(long)]
     anew: bool,
@@ -83,7 +90,34 @@ struct LoginStartArgs {
 
 impl LoginArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let step = match self.verb {
+        if !self.begin.further.is_given() {
+            crate::teams::require_team(context)?;
+            return self.run_in_home(context).await;
+        }
+        crate::invocation::access::require_person(context)?;
+        let directory = self.begin.directory.as_ref().ok_or_else(|| {
+            CliError::usage(
+                "no key directory was given",
+                "name its relay, as in `messaging login relay.example`.",
+            )
+        })?;
+        let further = self.begin.further.plan(context, Some(&host_of(directory.as_str()))).await?;
+        let mut startup = DaemonStartupPlan::plan(&further.context, true).await?;
+        if !confirm(context, &[vec![further.introduce("join")], startup.steps()].concat()).await? {
+            return Ok(CliOutput::declined());
+        }
+        let enter = async {
+            NetworkVariablesPlan::new(&further.team.home(), &context.environment.network)
+                .apply(&further.context)
+                .await?;
+            startup.apply(&further.context).await?;
+            self.run_in_home(&further.context).await
+        };
+        further.apply(Box::pin(enter)).await
+    }
+
+    async fn run_in_home(&self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let step = match &self.verb {
             None if self.begin.directory.is_some() => SignInStep::Start,
             None => SignInStep::Continue,
             Some(LoginCommand::Status(_)) => SignInStep::Report,

@@ -9,7 +9,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::offer::OFFER_CLIENT;
 use messaging_ipc::methods::people::ListAgents;
 use messaging_runtime::exit_with_parent;
-use messaging_worker::home_file::HomeFileError;
+use messaging_runtime::home_file::HomeFileError;
 use messaging_worker::offer::{self, OfferRequester, OffersFile};
 use serde_json::{Value, json};
 

@@ -123,7 +123,7 @@ impl SetupArgs {
         // The plan reports a file that cannot be read.
         let installed =
             InstalledHarnessSetup::read(self.harness, &scope, &settings_dirs).ok().flatten();
-        let home = context.home()?;
+        let home = context.setup_home()?;
         let edited_files = SetupEditedFiles::of(self.harness, &scope, &settings_dirs, &home);
         // A project's record holds even if somebody deleted the files.
         let has_project_record = self.project.is_some() && edited_files.can_repair(&scope);
@@ -375,7 +375,7 @@ impl SetupArgs {
         let has_deny_rules = !is_project_scope
             && SupportedSetupOptions::of(self.harness, &settings_dirs).always_hides_home;
         let hidden_home_path = if self.hide_home || has_deny_rules {
-            Some(hidden_home::path(&context.home()?, &settings_dirs))
+            Some(hidden_home::path(&context.setup_home()?, &settings_dirs))
         } else {
             None
         };

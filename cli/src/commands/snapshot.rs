@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use messaging_core::code::Code;
+use messaging_harness::teams;
 use messaging_ipc::call;
 use messaging_ipc::methods::daemon::{Snapshot, SnapshotFile, Snapshotted};
 use messaging_ipc::scalars::True;
@@ -23,7 +24,7 @@ use crate::terminal::render::{CliOutput, safe_line};
 
 /// Back up your messages, contacts and settings while the daemon runs
 ///
-/// The backup is a new folder, which appears only once it is complete. To restore it, copy that folder to ~/.messaging.
+/// The backup covers every team that you are in. It is a new folder, which appears only once it is complete. To restore it, copy that folder to ~/.messaging.
 /// Private keys are left out unless you add --with-keys. manifest.json lists the size and SHA-256 of each file.
 ///
 /// Examples:
@@ -57,106 +58,126 @@ impl SnapshotArgs {
         if self.with_keys {
             crate::invocation::access::require_person(context)?;
         }
-        let temp_folder = TempBackupFolder::create(&destination)?;
-        disk::hide_from_git(&temp_folder.path).with_path("write", &temp_folder.path)?;
-        if let (Ok(target), Ok(home)) =
-            (temp_folder.path.canonicalize(), context.home()?.canonicalize())
-            && target.starts_with(home)
-        {
-            let problem = "a backup inside messaging's folder is lost with that folder";
-            if self.with_keys {
-                return Err(CliError::usage(problem, "choose another folder with --to."));
-            }
-            context.print_note(&format!("Warning: {problem}."));
-        }
-
-        // A large home takes a long time to snapshot.
-        let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
-        let taken = link.call::<call::DaemonSnapshot>(&Snapshot::default()).await;
-        let snapshot_result = taken.map_err(|fault| {
-            let remedy =
-                "wait until the snapshot is released, or run `messaging snapshot --release`.";
-            fault.with_remedy_for_code(Code::InvalidState, remedy)
-        })?;
-        let Snapshotted::Held { folder, mut files, store_schema, at, .. } = snapshot_result else {
-            return Err(CliError::local_failure(
-                "the daemon did not create a snapshot",
-                "run `messaging doctor`.",
-            ));
-        };
-
-        let copy_result = temp_folder.copy_files(Path::new(&folder), &files);
-        // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
-        // hour.
-        let _ = link.call::<call::DaemonSnapshot>(&Snapshot { done: Some(True) }).await;
-        copy_result?;
-
-        let home = context.home()?;
-        let list = match BackupList::scan(&home, self.with_keys) {
-            // A supervising host's backup program may read only the daemon's snapshot.
-            Err(_) if !self.with_keys && !home.join("messaging.db").exists() => {
-                BackupList::default()
-            }
-            list => list.with_path("read", &home)?,
-        };
-        if self.with_keys
-            && let Some(name) = list.unusable_key(&home)
-        {
-            return Err(CliError::new(
-                Code::InvalidState,
-                format!(
-                    "no backup was made, because {} is missing, damaged or a link",
-                    safe_line(name)
-                ),
-            )
-            .with_remedy("keep your older backups, and run `messaging doctor`."));
-        }
-        let mut pointers = Vec::new();
-        for name in &list.included {
-            let source = home.join(name);
-            if !keyring::is_pointer(&source) {
-                files.extend(temp_folder.add_file(&home, name)?);
-                continue;
-            }
-            match keyring::export(context, &source).await {
-                Ok(exported) => {
-                    files.push(temp_folder.add_as(&exported.path().join(keyring::IDENTITY), name)?)
-                }
-                Err(fault) if name == keyring::IDENTITY => return Err(fault),
-                // The keys of a team that was archived must not prevent every later backup.
-                Err(_) => pointers.push(name.as_str()),
-            }
-        }
-        temp_folder
-            .write_manifest(&json!({"storeSchema": store_schema, "at": at, "files": files}))?;
-        temp_folder.persist(&destination)?;
-
-        let bytes: u64 = files.iter().map(|file| file.bytes).sum();
-        let keys_note = if self.with_keys {
-            "It includes your private keys, so store it as you would a password."
-        } else {
-            "Keys are not included. To restore this device you also need a backup made with --with-keys."
-        };
-        let mut text = format!("{} files, {bytes} bytes\n{keys_note}\n", files.len());
-        if !pointers.is_empty() {
-            text += &format!(
-                "Left out, because the keyring did not return their keys: {}\n",
-                safe_line(&pointers.join(", "))
-            );
-        }
-        if !list.unknown.is_empty() {
-            text += &format!(
-                "Left out, because messaging does not recognise them: {}\n",
-                safe_line(&list.unknown.join(", "))
-            );
-        }
-
-        let json = json!({
-            "folder": destination.to_string_lossy(), "files": files, "storeSchema": store_schema, "at": at,
-            "unknown": list.unknown,
-        });
-        Ok(CliOutput::new(json, text))
+        back_up(context, &destination, self.with_keys).await
     }
+}
+
+/// Copies a home, with the further teams in it.
+async fn back_up(
+    context: &CliContext,
+    destination: &Path,
+    with_keys: bool,
+) -> Result<CliOutput, CliError> {
+    let temp_folder = TempBackupFolder::create(destination)?;
+    disk::hide_from_git(&temp_folder.path).with_path("write", &temp_folder.path)?;
+    if let (Ok(target), Ok(home)) =
+        (temp_folder.path.canonicalize(), context.home()?.canonicalize())
+        && target.starts_with(home)
+    {
+        let problem = "a backup inside messaging's folder is lost with that folder";
+        if with_keys {
+            return Err(CliError::usage(problem, "choose another folder with --to."));
+        }
+        context.print_note(&format!("Warning: {problem}."));
+    }
+
+    // A large home takes a long time to snapshot.
+    let link = context.connect_for(SNAPSHOT_TIMEOUT).await?;
+    let taken = link.call::<call::DaemonSnapshot>(&Snapshot::default()).await;
+    let snapshot_result = taken.map_err(|fault| {
+        let remedy = "wait until the snapshot is released, or run `messaging snapshot --release`.";
+        fault.with_remedy_for_code(Code::InvalidState, remedy)
+    })?;
+    let Snapshotted::Held { folder, mut files, store_schema, at, .. } = snapshot_result else {
+        return Err(CliError::local_failure(
+            "the daemon did not create a snapshot",
+            "run `messaging doctor`.",
+        ));
+    };
+
+    let copy_result = temp_folder.copy_files(Path::new(&folder), &files);
+    // Always release the daemon's snapshot. If this call fails, the snapshot expires within an
+    // hour.
+    let _ = link.call::<call::DaemonSnapshot>(&Snapshot { done: Some(True) }).await;
+    copy_result?;
+
+    let home = context.home()?;
+    let list = match BackupList::scan(&home, with_keys) {
+        // A supervising host's backup program may read only the daemon's snapshot.
+        Err(_) if !with_keys && !home.join("messaging.db").exists() => BackupList::default(),
+        list => list.with_path("read", &home)?,
+    };
+    if with_keys && let Some(name) = list.unusable_key(&home) {
+        return Err(CliError::new(
+            Code::InvalidState,
+            format!(
+                "no backup was made, because {} is missing, damaged or a link",
+                safe_line(name)
+            ),
+        )
+        .with_remedy("keep your older backups, and run `messaging doctor`."));
+    }
+    let mut pointers = Vec::new();
+    for name in &list.included {
+        let source = home.join(name);
+        if !keyring::is_pointer(&source) {
+            files.extend(temp_folder.add_file(&home, name)?);
+            continue;
+        }
+        match keyring::export(context, &source).await {
+            Ok(exported) => {
+                files.push(temp_folder.add_as(&exported.path().join(keyring::IDENTITY), name)?)
+            }
+            Err(fault) if name == keyring::IDENTITY => return Err(fault),
+            // The keys of a team that was archived must not prevent every later backup.
+            Err(_) => pointers.push(name.as_str()),
+        }
+    }
+    temp_folder.write_manifest(&json!({"storeSchema": store_schema, "at": at, "files": files}))?;
+    let keys_note = if with_keys {
+        "It includes your private keys, so store it as you would a password."
+    } else {
+        "Keys are not included. To restore this device you also need a backup made with --with-keys."
+    };
+    let (mut further, mut further_text) = (Vec::new(), String::new());
+    for (team, context) in crate::teams::inside(context, &home)? {
+        let name = &team.name;
+        let inner = Path::new(teams::FOLDER).join(team.number.to_string());
+        let output = Box::pin(back_up(&context, &temp_folder.path.join(&inner), with_keys)).await;
+        let mut output = output.map_err(|fault| CliError {
+            message: format!("in the team {name}, {}", fault.message).into(),
+            ..fault
+        })?;
+        output.json["folder"] = json!(destination.join(inner).to_string_lossy());
+        further.push(json!({"name": name, "result": output.json}));
+        let lines = output.text.lines().filter(|line| *line != keys_note);
+        further_text.extend(lines.map(|line| format!("{name}: {line}\n")));
+    }
+    temp_folder.persist(destination)?;
+
+    let bytes: u64 = files.iter().map(|file| file.bytes).sum();
+    let mut text = format!("{} files, {bytes} bytes\n{keys_note}\n", files.len());
+    if !pointers.is_empty() {
+        text += &format!(
+            "Left out, because the keyring did not return their keys: {}\n",
+            safe_line(&pointers.join(", "))
+        );
+    }
+    if !list.unknown.is_empty() {
+        text += &format!(
+            "Left out, because messaging does not recognise them: {}\n",
+            safe_line(&list.unknown.join(", "))
+        );
+    }
+
+    let mut json = json!({
+        "folder": destination.to_string_lossy(), "files": files, "storeSchema": store_schema, "at": at,
+        "unknown": list.unknown,
+    });
+    if !further.is_empty() {
+        json["otherTeams"] = further.into();
+    }
+    Ok(CliOutput::new(json, text + &further_text))
 }
 
 async fn release_snapshot(link: &DaemonLink<'_>) -> Result<CliOutput, CliError> {

@@ -6,16 +6,19 @@ mod brief;
 use std::time::Duration;
 
 use crate::computer::status_report::StatusCommandData;
+use crate::computer::status_report::other_teams::TeamsStatus;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::people::account::staging;
+use crate::teams;
 use crate::terminal::render::CliOutput;
 use crate::terminal::screen::OutputSettings;
 
 /// Show what needs you, your workers, and the health of this device
 ///
 /// Each item that needs you comes first, with the command that answers it. With --verbose, and in a pipe, the details of
-/// this device, its team and its relay take the place of the workers.
+/// this device, its team and its relay take the place of the workers. If you are in several teams, it also lists what needs you
+/// in the others.
 ///
 /// Examples:
 ///   messaging status
@@ -41,18 +44,29 @@ impl StatusArgs {
         context.globals.verbose &= !context.screen.tty;
         let context = &context;
 
-        let mut link = context.connect().await?;
+        let connected = context.connect().await;
+        // One team's stopped daemon must not hide what needs the person in the others.
+        if let Err(fault) = &connected
+            && let Some(other) = first_running(context).await
+        {
+            let output = Box::pin(self.run(&other)).await?;
+            return Ok(CliOutput { exit: fault.exit, ..output });
+        }
+        let mut link = connected?;
         if !self.watch {
             let scp_servers =
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let overview = StatusCommandData::fetch_when_settled(context, &link).await?;
             staging::note_staged_sign_in(context).await;
-            return Ok(StatusCommandData { scp: scp_servers, ..overview }
+            let teams = TeamsStatus::fetch(context).await;
+            return Ok(StatusCommandData { scp: scp_servers, teams, ..overview }
                 .build_report(&context.screen, is_brief));
         }
         loop {
             let overview = match StatusCommandData::with_needs(context, &link).await {
-                Ok(overview) => overview,
+                Ok(overview) => {
+                    StatusCommandData { teams: TeamsStatus::fetch(context).await, ..overview }
+                }
                 Err(fault) if fault.is_daemon_unavailable() => {
                     link = context.connect_again().await?;
                     continue;
@@ -72,4 +86,13 @@ impl StatusArgs {
             tokio::time::sleep(PERIOD).await;
         }
     }
+}
+
+async fn first_running(context: &CliContext) -> Option<CliContext> {
+    for (_, other) in teams::others(context) {
+        if other.connect().await.is_ok() {
+            return Some(other);
+        }
+    }
+    None
 }

@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use messaging_client::Place;
+use messaging_core::ids::Label;
 use messaging_harness::save;
 use messaging_ipc::shapes::A2aObject;
 use messaging_ui::{TuiExitReason, TuiOptions};
@@ -12,6 +13,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::mail::mailbox::CliMailbox;
+use crate::teams;
 use crate::terminal::prompt::require_terminal;
 use crate::terminal::render::CliOutput;
 
@@ -38,12 +40,33 @@ impl UiArgs {
         // At startup, a missing daemon causes the usual error. If the daemon stops later, the
         // interface waits for it.
         context.connect().await?;
-        open(context).await
+        let mut context = context.clone();
+        loop {
+            let mut others = teams::others(&context);
+            // They are in the table's order, so the next one follows the present one.
+            let number = |context: &CliContext| {
+                context.team().ok().flatten().map(|chosen| chosen.row.number)
+            };
+            others.sort_by_key(|(_, other)| number(other) < number(&context));
+            match open(&context, &others).await? {
+                TuiExitReason::NextTeam if !others.is_empty() => context = others.swap_remove(0).1,
+                TuiExitReason::Interrupted => {
+                    return Ok(CliOutput {
+                        exit: CliExitCode::Interrupted,
+                        ..CliOutput::already_printed()
+                    });
+                }
+                _ => return Ok(CliOutput::already_printed()),
+            }
+        }
     }
 }
 
 /// Runs the interface on the context's home.
-async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
+async fn open(
+    context: &CliContext,
+    others: &[(Label, CliContext)],
+) -> Result<TuiExitReason, CliError> {
     let mailbox = CliMailbox::of(context, None)?;
     let options = TuiOptions {
         home: context.home()?,
@@ -51,17 +74,18 @@ async fn open(context: &CliContext) -> Result<CliOutput, CliError> {
         mailbox: CliMailbox::registration(mailbox.key()?, mailbox.name)?,
         color: context.screen.color,
         save: save_to,
+        team: teams::own_name(context).cloned(),
+        other_teams: others
+            .iter()
+            .map(|(name, other)| Ok((name.clone(), other.home()?)))
+            .collect::<Result<_, CliError>>()?,
     };
-    match messaging_ui::run(options).await {
-        Ok(TuiExitReason::Quit) => Ok(CliOutput::already_printed()),
-        Ok(TuiExitReason::Interrupted) => {
-            Ok(CliOutput { exit: CliExitCode::Interrupted, ..CliOutput::already_printed() })
-        }
-        Err(error) => Err(CliError::local_failure(
+    messaging_ui::run(options).await.map_err(|error| {
+        CliError::local_failure(
             format!("the interface failed: {error}"),
             "run `messaging ui` again.",
-        )),
-    }
+        )
+    })
 }
 
 /// Saves a message's parts to a folder typed in the interface. Expands `~`, because no shell does.

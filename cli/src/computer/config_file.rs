@@ -110,6 +110,15 @@ impl<'a> ConfigFile<'a> {
         text.map_err(|refused| self.edit_error(refused))
     }
 
+    /// Returns a text with only these keys.
+    pub(crate) fn with_only(&self, keys: &[&str]) -> Result<String, CliError> {
+        let mut members = serde_json::Map::new();
+        for key in keys {
+            members.extend(self.get(&[key])?.map(|value| ((*key).to_owned(), value)));
+        }
+        Ok(format!("{:#}\n", Value::Object(members)))
+    }
+
     /// Returns the text with the keys that identify `other`'s team instead of this home's.
     pub(crate) fn with_names_of(&self, other: &ConfigFile<'_>) -> Result<String, CliError> {
         let mut text = self.without_names()?;

@@ -159,7 +159,7 @@ pub(crate) fn has_editor_extension(harness: Harness, settings_dirs: &UserSetting
 
 /// Names each further account of a harness, with the command that sets it up or checks it.
 pub(crate) fn describe_other_accounts(context: &CliContext, harness: Harness) -> Vec<String> {
-    let (Ok(settings_dirs), Ok(home)) = (user_settings_dirs(context), context.home()) else {
+    let (Ok(settings_dirs), Ok(home)) = (user_settings_dirs(context), context.setup_home()) else {
         return Vec::new();
     };
     let describe = |account: OtherAccount| {
@@ -198,6 +198,6 @@ pub(crate) fn other_home_of(
         return Ok(None);
     }
     let other = home_of_setup(installed, places);
-    let is_other = files::real(&other).ok() != files::real(context.home()?).ok();
+    let is_other = files::real(&other).ok() != files::real(context.setup_home()?).ok();
     Ok((is_other && other.join("identity.json").exists()).then_some(other))
 }

@@ -23,6 +23,8 @@ use crate::computer::status_report::StatusCommandData;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::people::team::hosted_relay::probe;
+use crate::teams;
+use crate::terminal::render::path::display_path;
 use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// The outcome of a check.
@@ -118,6 +120,54 @@ impl DoctorCheck {
         let rows = screen.wrap(&format!("      {}: {code_prefix}{}", self.id, self.message));
         format!("{status_label}  {}\n", rows.trim_start())
     }
+}
+
+/// Checks the command's team, and adds the problems of the person's other teams.
+pub(crate) async fn run_checks_of_every_team(
+    context: &CliContext,
+) -> Result<Vec<DoctorCheck>, CliError> {
+    let mut checks = run_checks(context).await?;
+    let own_checks = checks.clone();
+    for (name, other) in teams::others(context) {
+        let mut problems = match run_checks(&other).await {
+            Ok(checks) => checks,
+            Err(fault) => vec![DoctorCheck::fail("daemon", fault.message, fault.remedy)],
+        };
+        // The harnesses and the computer are the same for all teams.
+        let is_shared = |check: &DoctorCheck| {
+            Harness::parse(check.id).is_some()
+                && own_checks.iter().any(|own| own.message == check.message)
+        };
+        problems.retain(|check| check.state != DoctorCheckStatus::Ok && !is_shared(check));
+        if problems.is_empty() {
+            checks.push(DoctorCheck::ok("teams", format!("the team {name} has no problem")));
+        }
+        checks.extend(problems.into_iter().map(|check| DoctorCheck {
+            message: format!("in the team {name}, {}", check.message),
+            next: check.next.as_ref().map(|next| teams::with_team_option(next, &name)),
+            ..check
+        }));
+    }
+
+    let chosen = context.team()?.filter(|_| !context.caller().is_agent());
+    let folders = chosen
+        .iter()
+        .flat_map(|chosen| chosen.table.rows())
+        .flat_map(|team| team.folders().map(move |folder| (team, folder)));
+    for (team, folder) in folders.filter(|(_, folder)| {
+        messaging_runtime::files::real(folder).ok().as_deref() != Some(folder)
+    }) {
+        let message = format!(
+            "{} was moved or deleted, and a new place would belong to your first team",
+            display_path(folder)
+        );
+        checks.push(DoctorCheck::warn(
+            "teams",
+            message,
+            format!("if it has moved, run `messaging teams assign {} DIR`.", team.name),
+        ));
+    }
+    Ok(checks)
 }
 
 pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>, CliError> {

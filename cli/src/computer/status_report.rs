@@ -2,6 +2,7 @@
 //! Spec: §11
 
 mod exchanges;
+pub(crate) mod other_teams;
 mod relay_error;
 pub(crate) mod waiting_counts;
 mod warnings;
@@ -120,6 +121,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) scp: Vec<serde_json::Value>,
     /// The display names of this device's person and of their peers.
     pub(crate) names: DisplayNames,
+    /// The person's other teams.
+    pub(crate) teams: other_teams::TeamsStatus,
 }
 
 impl StatusCommandData {
@@ -184,6 +187,7 @@ impl StatusCommandData {
             states: BTreeMap::new(),
             has_classical_tls: false,
             scp: Vec::new(),
+            teams: Default::default(),
             server_problems: Vec::new(),
             health,
             status,
@@ -325,6 +329,7 @@ impl StatusCommandData {
             document["agents"] = json!(self.states);
         }
         self.add_exchanges_to_json(&mut document);
+        self.teams.add_to_json(&mut document);
         if let Some(counts) = document.get_mut("counts") {
             counts["approvals"] = self.approvals.approvals.len().into();
         }
@@ -340,6 +345,15 @@ impl StatusCommandData {
         }
         for protocol in self.scp.iter().filter_map(|server| server["protocol"].as_str()) {
             facts.add("SCP", format!("{protocol} (subset)"));
+        }
+        for (name, lines) in self.lines_of_other_teams(screen, usize::MAX) {
+            for line in lines {
+                facts.add_styled(
+                    "Needs you",
+                    format!("in {name}: {}", line.to_sentence()),
+                    TextStyle::Warn,
+                );
+            }
         }
         let exchanges =
             if screen.tty { self.render_exchanges(screen, usize::MAX) } else { String::new() };

@@ -7,10 +7,9 @@ use std::path::{Path, PathBuf};
 use messaging_actions::workers::{current_folder, run_blocking};
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
-use messaging_harness::provider::own_variables;
 use messaging_ipc::call;
 use messaging_ipc::methods::people::ListAgents;
-use messaging_transcripts::{SettingsFolder, TranscriptCatalog};
+use messaging_transcripts::TranscriptCatalog;
 use messaging_worker::{handoff, worktrees};
 use messaging_worktree::git::is_object_id;
 use messaging_worktree::repository::Repository;
@@ -22,11 +21,6 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::terminal::prompt;
 use crate::terminal::render::path::display_path;
-
-/// Lists the person's conversations for their folders and harnesses. No text of them is shown.
-pub(crate) fn read_catalog(context: &CliContext) -> Result<TranscriptCatalog, CliError> {
-    Ok(TranscriptCatalog::read(&SettingsFolder::all(&own_variables(), &context.home()?)))
-}
 
 /// Looks in the current folder, and then where agents have worked. Returns `None` if the person chooses none of several.
 pub(crate) async fn find(

@@ -11,11 +11,10 @@ use messaging_harness::session_file;
 use messaging_runtime::clock;
 use messaging_transcripts::{EntryKind, HandoffDialogue};
 
-use super::clone::read_catalog;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::terminal::prompt;
-use crate::why::passages::open_catalog;
+use crate::why::passages::{open_catalog, read_catalog};
 
 /// A conversation that was used this shortly before the newest may be the one that the person means.
 const RECENT_MS: u64 = 3_600_000;
@@ -35,7 +34,7 @@ pub(crate) fn of_agent(context: &CliContext, root: &Path) -> Result<ChosenDialog
         return Ok(ChosenDialogue::Missing);
     };
     let id = session_file::conversation_of(&context.socket_location()?, &session.key);
-    let catalog = read_catalog(context)?;
+    let catalog = read_catalog(&context.home()?)?;
     let mut inside = catalog.in_checkout(root).into_iter();
     let own = inside.find(|(saved, _)| Some(&saved.id) == id.as_ref());
     let dialogue = own.and_then(|(saved, _)| HandoffDialogue::read(&catalog, saved, root));

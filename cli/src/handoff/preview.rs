@@ -18,6 +18,7 @@ use crate::terminal::pager;
 use crate::terminal::render::question::render_section;
 use crate::terminal::render::{truncate_to_width, wrap_with_prefix};
 use crate::terminal::screen::OutputSettings;
+use crate::why::passages::read_catalog;
 
 /// How many of the sender's prompts are shown, and how many rows of the agent's last words.
 const PROMPTS: usize = 8;
@@ -108,7 +109,7 @@ pub(crate) async fn show_held(
     is_whole: bool,
 ) -> Result<(), CliError> {
     let files = HandoffFiles::download(context, content, "your agent").await?;
-    let clone = clone::find(context, &files, &clone::read_catalog(context)?).await?;
+    let clone = clone::find(context, &files, &read_catalog(&context.home()?)?).await?;
     let clone = clone
         .ok_or_else(|| step_error("show the handoff")(io::Error::other("no clone was chosen")))?;
     let work = clone::check_work(context, &files, &clone)?;

@@ -28,10 +28,11 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::terminal::prompt;
-use crate::terminal::render::path::display_path;
+use crate::terminal::render::path::display_folder;
 use crate::terminal::render::question::render_section;
 use crate::terminal::render::{CliOutput, wrap_with_prefix};
 use crate::terminal::screen::OutputSettings;
+use crate::why::passages::read_catalog;
 
 /// The name of the saved text, for a harness that cannot store it.
 const SAVED_TEXT: &str = "handoff.txt";
@@ -54,7 +55,7 @@ pub(crate) async fn run(
     let sender = handoff.sender.name();
     let place = context.socket_location()?;
     let files = HandoffFiles::download(context, &handoff.content, &sender).await?;
-    let catalog = clone::read_catalog(context)?;
+    let catalog = read_catalog(&context.home()?)?;
     let Some(clone) = clone::find(context, &files, &catalog).await? else { return Ok(later()) };
     let harness = choose_harness(options.harness, &catalog, clone.root(), &files)?;
     let storing = match harness {
@@ -67,7 +68,7 @@ pub(crate) async fn run(
     let work = clone::check_work(context, &files, &clone)?;
     let with = harness.map(|harness| format!(" with {}", harness.row().title)).unwrap_or_default();
     let question =
-        format!("Continue it{with}, in a new worktree of {}?", display_path(clone.root()));
+        format!("Continue it{with}, in a new worktree of {}?", display_folder(clone.root()));
     if !ask(context, &handoff.sender, &files, &work, &question).await? {
         return Ok(later());
     }

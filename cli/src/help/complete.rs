@@ -13,6 +13,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_client::{Client, Place, Socket};
 use messaging_core::ids::SessionName;
 use messaging_core::peer_text::terminal_safe;
+use messaging_harness::teams::TeamTable;
 use messaging_ipc::call;
 use messaging_ipc::methods::consent::ListRequests;
 use messaging_ipc::methods::conv::ListConversations;
@@ -182,8 +183,7 @@ pub(crate) fn tasks(current: &OsStr) -> Vec<CompletionCandidate> {
 
 /// Returns the key of the mailbox `cli`, if it exists.
 fn mailbox_key() -> Option<SessionKey> {
-    let environment = environment();
-    let home = environment.home.or_else(|| environment.user.map(|user| user.join(".messaging")))?;
+    let home = environment().home?;
     let text = std::fs::read_to_string(home.join("cli").join(format!("{DEFAULT}.key"))).ok()?;
     SessionKey::parse(text.trim_end()).ok()
 }
@@ -196,9 +196,7 @@ pub(crate) fn methods(current: &OsStr) -> Vec<CompletionCandidate> {
 
 /// Completes the home's mailboxes.
 pub(crate) fn mailboxes(current: &OsStr) -> Vec<CompletionCandidate> {
-    let environment = environment();
-    let home = environment.home.or_else(|| environment.user.map(|user| user.join(".messaging")));
-    let entries = home.and_then(|home| std::fs::read_dir(home.join("cli")).ok());
+    let entries = environment().home.and_then(|home| std::fs::read_dir(home.join("cli")).ok());
     let names = entries.into_iter().flatten().filter_map(Result::ok).filter_map(|entry| {
         let file = entry.file_name();
         SessionName::parse(file.to_str()?.strip_suffix(".key")?).ok().map(|name| name.to_string())
@@ -210,7 +208,30 @@ pub(crate) fn mailboxes(current: &OsStr) -> Vec<CompletionCandidate> {
 /// follows `--` in the arguments.
 fn environment() -> CliEnvironment {
     let line: Vec<OsString> = std::env::args_os().skip_while(|word| word != "--").skip(1).collect();
-    environment_from_command_line(CliEnvironment::read(), &line)
+    let mut environment = environment_from_command_line(CliEnvironment::read(), &line);
+    if environment.home.is_none() {
+        environment.home = home_of_team(&environment, option_value("--in", &line));
+    }
+    environment
+}
+
+/// Completes the names of the person's teams.
+pub(crate) fn teams(current: &OsStr) -> Vec<CompletionCandidate> {
+    let table = CliEnvironment::read()
+        .user
+        .and_then(|user| TeamTable::read(&user.join(".messaging")).ok()?);
+    let names = table.iter().flat_map(TeamTable::teams).map(|team| team.name.to_string());
+    candidates_with_prefix(current, names.collect())
+}
+
+fn home_of_team(environment: &CliEnvironment, named: Option<&str>) -> Option<PathBuf> {
+    let first_home = environment.user.as_ref()?.join(".messaging");
+    let Some(table) = TeamTable::read(&first_home).ok()? else { return Some(first_home) };
+    let team = match named {
+        Some(name) => table.named(&name.parse().ok()?)?,
+        None => table.of_folder(&std::env::current_dir().ok()?),
+    };
+    Some(table.home_of(team))
 }
 
 fn environment_from_command_line(
@@ -264,9 +285,7 @@ where
     F: Future<Output = Option<Vec<String>>>,
 {
     let environment = environment();
-    let home =
-        environment.home.clone().or_else(|| environment.user.map(|user| user.join(".messaging")));
-    let socket_location = match (environment.run, home) {
+    let socket_location = match (environment.run, environment.home) {
         (Some(run), _) => Place::run(&run),
         (None, Some(home)) => Place::home(&home),
         (None, None) => return Vec::new(),

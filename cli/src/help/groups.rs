@@ -54,7 +54,10 @@ const GROUPS: [(&str, &[&str]); 11] = [
     ),
     ("Workers", &["spawn", "attach", "workers", "offer", "away", "group"]),
     ("Chat", &["chat", "dm", "channel", "search", "notices", "withdraw", "delete"]),
-    ("People and permissions", &["request", "grant", "share", "contact", "people", "team"]),
+    (
+        "People and permissions",
+        &["request", "grant", "share", "contact", "people", "team", "teams"],
+    ),
     ("Other networks", &["tau", "scp"]),
     ("Key directory accounts", &["login", "link", "approve", "replace", "erase"]),
     (

@@ -4,10 +4,17 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
+use clap_complete::ArgValueCompleter;
+use messaging_core::ids::Label;
+
+use crate::help::complete;
 
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct GlobalArgs {
+    /// Act in this team [default: the current folder's]
+    #[arg(long = "in", global = true, value_name = "TEAM", conflicts_with_all = ["home", "run"], add = ArgValueCompleter::new(complete::teams))]
+    pub(crate) in_team: Option<Label>,
     /// Keep messaging's files in this folder [default: $MESSAGING_HOME, else ~/.messaging]
     #[arg(long, global = true, value_name = "DIR")]
     pub(crate) home: Option<PathBuf>,

@@ -10,8 +10,8 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::{OnePerson, PeopleQuery};
 use messaging_ipc::scalars::{Count, Str};
 use messaging_ipc::shapes::{Person, Relation};
+use messaging_runtime::home_file;
 use messaging_transcripts::{CommitAuthor, CommitSummary, GitIdentity};
-use messaging_worker::home_file;
 use messaging_worktree::repository::Repository;
 
 pub(crate) use self::file::FILE;

@@ -36,11 +36,14 @@ pub(crate) async fn open_catalog(context: &CliContext) -> Result<TranscriptCatal
         return Err(CliError::new(Code::Forbidden, why).with_remedy(REMEDY));
     }
 
-    let folders = SettingsFolder::all(&own_variables(), &context.home()?);
-    run_with_progress(context, "listing your conversations", move || {
-        Ok(TranscriptCatalog::read(&folders))
-    })
-    .await
+    let home = context.home()?;
+    run_with_progress(context, "listing your conversations", move || read_catalog(&home)).await
+}
+
+/// Lists the conversations of a home's team.
+pub(crate) fn read_catalog(home: &std::path::Path) -> Result<TranscriptCatalog, CliError> {
+    let folders = SettingsFolder::all(&own_variables(), home);
+    TranscriptCatalog::read_for_team(&folders, home).map_err(crate::teams::table_error)
 }
 
 /// Does slow work in a thread, so that Ctrl-C still ends the command.

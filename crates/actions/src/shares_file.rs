@@ -12,8 +12,8 @@ use messaging_core::random;
 use messaging_harness::provider::own_variables;
 use messaging_runtime::clock;
 use messaging_runtime::entropy::SystemRandom;
+use messaging_runtime::home_file::{self, HomeFileError};
 use messaging_share::{RunnerSettings, ShareError, ShareHarness, SharedFiles};
-use messaging_worker::home_file::{self, HomeFileError};
 use serde::{Deserialize, Serialize};
 
 const FILE: &str = "shares.json";

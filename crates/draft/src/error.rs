@@ -17,6 +17,9 @@ pub enum DraftError {
     /// The question could be about several repositories.
     #[error("the question names no repository, so choose one in `messaging answer`")]
     NoRepository,
+    /// The table of teams cannot say which conversations belong to the question's team.
+    #[error("{0}")]
+    TeamTable(String),
     /// No record says where the window's requests go.
     #[error("the provider of the agent {0} is unknown, so a draft might use another")]
     UnknownProvider(SessionName),

@@ -91,10 +91,9 @@ impl DraftPlan {
         environment: &DraftEnvironment,
         question: &DraftQuestion,
     ) -> Result<Self, DraftError> {
-        let catalog = TranscriptCatalog::read(&SettingsFolder::all(
-            &environment.variables,
-            &environment.home,
-        ));
+        let folders = SettingsFolder::all(&environment.variables, &environment.home);
+        let catalog = TranscriptCatalog::read_for_team(&folders, &environment.home)
+            .map_err(|error| DraftError::TeamTable(error.0))?;
         let agents = environment.agents.iter().map(|agent| agent.folder.clone());
         let search =
             StorySearch::begin(question, agents.chain(catalog.folders().map(Path::to_owned)));

@@ -94,7 +94,8 @@ impl AttachmentPolicy {
             root.parent().is_some()
                 && user_home.is_some_and(|home| !canonical_path(home).starts_with(root))
         });
-        let private_paths = vec![place.home_folder().unwrap_or(place.folder()).to_owned()];
+        let private_paths =
+            vec![place.home_folder().map_or(place.folder(), crate::teams::first_home).to_owned()];
         Self { root, private: private_paths }
     }
 

@@ -199,7 +199,7 @@ pub fn agent_marker_variables() -> impl Iterator<Item = &'static str> {
 ///
 /// Markers are ignored while the harness that set them is still running. If it was not set up for
 /// messaging, that harness counts as the person's own tool.
-fn inherited_marker_values(family: &ProcessAncestry) -> Vec<String> {
+pub(crate) fn inherited_marker_values(family: &ProcessAncestry) -> Vec<String> {
     family
         .job_variables()
         .into_iter()

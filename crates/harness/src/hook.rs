@@ -47,6 +47,7 @@ use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 use crate::table::codex;
+use crate::teams::DaemonLocation;
 use crate::turn::AgentTurnState;
 use crate::window_line;
 
@@ -121,7 +122,7 @@ impl SenderPattern {
 }
 
 /// Runs a hook on the process's standard streams. Either returns, or exits the process.
-pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
+pub fn run(harness: Harness, daemon: Option<&DaemonLocation>, options: &HookOptions) {
     let start = Instant::now();
     let streams = Arc::new(HookStreams::default());
     let extra_seconds = Arc::new(AtomicU64::new(0));
@@ -155,7 +156,10 @@ pub fn run(harness: Harness, place: Option<&Place>, options: &HookOptions) {
     });
 
     let Ok(event) = read_event(harness) else { return log_end("input ignored", start) };
-    let Some(home_location) = place else { return log_end("no home", start) };
+    let Some(home_location) = &daemon.and_then(|daemon| daemon.for_hook(harness, Some(&event)))
+    else {
+        return log_end("no home", start);
+    };
     if matches!(event.kind, HookEventKind::Stop { .. }) && !options.wait_workers.is_zero() {
         extra_seconds
             .store(options.wait_workers.saturating_add(stop::SLACK).as_secs(), Ordering::SeqCst);

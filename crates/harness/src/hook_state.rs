@@ -63,6 +63,15 @@ pub struct HookState {
     pub can_wake: bool,
     /// The lines about collisions that the next note shows.
     pub collisions: Vec<String>,
+    /// The lines about other teams that the window has yet to show.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) team_lines: Vec<String>,
+    /// The time of each other team's news that has had its line, by the number of its home.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) team_news: BTreeMap<u8, std::time::SystemTime>,
+    /// The number of the other team in whose folder the agent works.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) visited_team: Option<u8>,
     /// Unused: the daemon counts reminders.
     pub asked: Vec<Ulid>,
     /// The state of the conversation's turn.

@@ -12,7 +12,7 @@
 //! 1. The [`table`], with one row and one folder for each harness. The rows are written in the types of [`settings`], [`input`],
 //!    [`turn`], [`transcript`] and [`provider`]. [`session_file`] has the session's key, which the server writes for the hooks and
 //!    the agent's shell, and [`hook_state`] what is kept between hooks. [`note`] writes the text for the model, and [`form`] that
-//!    for the person. [`caller`] tells who runs a command, and [`approval`] which tool calls need the person.
+//!    for the person. [`caller`] tells who runs a command, [`teams`] which team it is for, and [`approval`] which tool calls need the person.
 //! 2. [`setup`] edits the harnesses' settings. [`collision`] finds other agents' uncommitted work that a call would overwrite.
 //! 3. [`session_facts`] records what each window has really done, and [`shell_probe`] whether its hooks' shell prints text.
 //! 4. The processes beside an agent: [`hook`] handles one event, [`wake`] starts a turn in an idle agent, and [`watch`] notices
@@ -39,6 +39,7 @@ pub mod setup;
 pub mod shell;
 pub mod shell_probe;
 pub mod table;
+pub mod teams;
 #[cfg(test)]
 mod testing;
 pub mod tool_input;

@@ -473,10 +473,19 @@ fn of_nearest_host(
 /// conversation. The list is empty for a person's own program.
 #[must_use]
 pub fn of_ancestors(place: &Place, family: &ProcessAncestry) -> Vec<SessionFileRecord> {
-    let conversation_ids: Vec<String> =
-        CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect();
+    let conversation_ids = conversations_in_variables();
     folder::state_dir(place)
         .map_or_else(Vec::new, |folder| of_ancestors_in(&folder, place, family, &conversation_ids))
+}
+
+/// Lists the conversations that this process's variables name.
+pub(crate) fn conversations_in_variables() -> Vec<String> {
+    CONVERSATION.iter().filter_map(|name| std::env::var(name).ok()).collect()
+}
+
+/// Whether a host has a session file, even one whose server has ended.
+pub(crate) fn has_any_of(place: &Place, host: ProcessIdentity) -> bool {
+    all_file_names(place).is_some_and(|(_, names)| names.iter().any(|(of, _)| *of == host))
 }
 
 /// Returns the harness's id of the conversation that a session is in, if its hooks have reported one.
@@ -499,12 +508,14 @@ pub(crate) fn of_conversations(place: &Place, ids: &[String]) -> Vec<LoadedSessi
 
 /// Lists the session files whose servers are running.
 pub(crate) fn all(place: &Place) -> Vec<LoadedSessionFile> {
-    let folder = folder::state_dir(place).filter(|folder| folder::is_usable(folder));
-    let Some((folder, scope)) = folder.zip(file_name_prefix(place)) else { return Vec::new() };
-    list_file_names(&folder, &scope)
-        .into_iter()
-        .filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name)))
-        .collect()
+    let Some((folder, names)) = all_file_names(place) else { return Vec::new() };
+    names.iter().filter_map(|(_, name)| LoadedSessionFile::read_at(&folder.join(name))).collect()
+}
+
+fn all_file_names(place: &Place) -> Option<(PathBuf, Vec<(ProcessIdentity, String)>)> {
+    let folder = folder::state_dir(place).filter(|folder| folder::is_usable(folder))?;
+    let names = list_file_names(&folder, &file_name_prefix(place)?);
+    Some((folder, names))
 }
 
 /// The variables in which OpenCode's plugin and Codex pass the conversation ID to a shell.

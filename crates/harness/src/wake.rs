@@ -28,6 +28,7 @@ use crate::note::NUDGE;
 use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
 use crate::table::codex;
+use crate::teams::DaemonLocation;
 
 /// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
@@ -47,13 +48,25 @@ const CONVERSATION: &str = "MESSAGING_CONVERSATION";
 /// Waits, and wakes the agent once. Exits silently in a headless run, in a worker, or when the
 /// session ends.
 #[must_use]
-pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
-    let Some((place, way)) = place.zip(harness.row().wake) else { return ExitCode::SUCCESS };
+pub fn run(harness: Harness, daemon: Option<&DaemonLocation>) -> ExitCode {
+    let Some(way) = harness.row().wake else { return ExitCode::SUCCESS };
+    // Only a hook gets an event. A waiter that the model starts from a shell needs none, because that harness has only
+    // one conversation per process.
+    let event = match way {
+        WakeMethod::Rewake | WakeMethod::Plugin => match hook::read_event(harness) {
+            Ok(event) => Some(event),
+            Err(_) => return ExitCode::SUCCESS,
+        },
+        _ => None,
+    };
+    let Some(place) = &daemon.and_then(|daemon| daemon.for_hook(harness, event.as_ref())) else {
+        return ExitCode::SUCCESS;
+    };
     let wake_result = match way {
         WakeMethod::Queue => codex::waiter::run(place),
         WakeMethod::Extension { is_forked } => serve_extension(harness, is_forked, place),
         WakeMethod::Server { .. } => None,
-        _ => wake_host(harness, way, place),
+        _ => wake_host(harness, way, place, event),
     };
     if wake_result.is_some() && way == WakeMethod::Rewake {
         ExitCode::from(2)
@@ -63,14 +76,13 @@ pub fn run(harness: Harness, place: Option<&Place>) -> ExitCode {
 }
 
 /// Wakes the harness that this process descends from.
-fn wake_host(harness: Harness, way: WakeMethod, place: &Place) -> Option<()> {
+fn wake_host(
+    harness: Harness,
+    way: WakeMethod,
+    place: &Place,
+    event: Option<HookEvent>,
+) -> Option<()> {
     let hooks = &harness.row().hooks;
-    // A waiter that the model starts from a shell gets no event. It needs none, because that
-    // harness has only one conversation per process.
-    let event = match way {
-        WakeMethod::Background => None,
-        _ => Some(hook::read_event(harness).ok()?),
-    };
     if (hooks.is_headless)(ProcessAncestry::current()?.parent_program()?)
         || session_file::worker::find_hook_worker(place).is_some()
     {

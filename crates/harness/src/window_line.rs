@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use messaging_client::Place;
 use messaging_client::blocking::Blocking;
 use messaging_ipc::call::WindowLines;
 use messaging_ipc::methods::window::AgentWindow;
@@ -15,15 +16,26 @@ use crate::session_file::LoadedSessionFile;
 use crate::settings::{SetupScope, UserSettingsDirs};
 use crate::setup::InstalledHarnessSetup;
 use crate::table::Harness;
+use crate::teams::news::OtherTeams;
 
 /// The line if the daemon has none, or does not answer.
 pub(crate) const FALLBACK: &str =
     "Messaging: to see what waits for you, run `messaging status` in a terminal.";
 
-/// Takes the lines that are due.
-pub(crate) fn take(daemon: &mut Blocking, session_file: &LoadedSessionFile) -> Vec<String> {
+/// Takes the lines that are due. `folder` is where the agent works now.
+pub(crate) fn take(
+    daemon: Option<&mut Blocking>,
+    place: &Place,
+    session_file: &LoadedSessionFile,
+    folder: Option<&Path>,
+) -> Vec<String> {
     let window = AgentWindow::new(session_file.record.key.clone());
-    daemon.call::<WindowLines>(&window).map(|taken| taken.lines).unwrap_or_default()
+    let taken = daemon.and_then(|daemon| daemon.call::<WindowLines>(&window).ok());
+    let mut lines = taken.map(|taken| taken.lines).unwrap_or_default();
+    lines.extend(
+        OtherTeams::of(place).iter().flat_map(|others| others.take_lines(session_file, folder)),
+    );
+    lines
 }
 
 /// The folder and age of a program's file, which tell when another version has replaced it.

@@ -83,6 +83,17 @@ impl GitCheckoutInfo {
         self.main_git_dir.clone().or_else(|| real(&self.git_dir).ok())
     }
 
+    /// Returns the main checkout or bare repository of a linked worktree. That repository must name this worktree too,
+    /// because any folder can have a file `.git`.
+    pub(crate) fn main_checkout(&self) -> Option<PathBuf> {
+        let (common, git_dir) = (self.main_git_dir.as_ref()?, real(&self.git_dir).ok()?);
+        let named = real(git_dir.join(first_line(&git_dir.join("gitdir"))?)).ok()?;
+        let is_linked =
+            git_dir.parent()? == common.join("worktrees") && named == self.root.join(".git");
+        let main = if common.ends_with(".git") { common.parent()? } else { common };
+        is_linked.then(|| main.to_owned())
+    }
+
     pub(crate) fn branch(&self) -> Option<&str> {
         // A repository in reftable format keeps this placeholder in HEAD.
         self.head.strip_prefix("ref: refs/heads/").filter(|name| *name != ".invalid")

@@ -20,6 +20,7 @@ pub mod exit_with_parent;
 pub mod fatal;
 pub mod files;
 pub mod group;
+pub mod home_file;
 pub mod hosting;
 pub mod local;
 pub mod lock;

@@ -9,7 +9,9 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use messaging_core::time::Ms;
+use messaging_harness::teams::TeamTable;
 use messaging_runtime::files;
+use messaging_runtime::home_file::HomeFileError;
 use messaging_share::ShareHarness;
 
 pub(crate) use self::file::{TranscriptFile, is_network_path};
@@ -82,6 +84,14 @@ impl TranscriptCatalog {
             }
         }
         catalog
+    }
+
+    /// Like [`read`](Self::read), but without the conversations that began in a folder of another team than `home`'s.
+    pub fn read_for_team(folders: &[SettingsFolder], home: &Path) -> Result<Self, HomeFileError> {
+        let mut catalog = Self::read(folders);
+        let foreign = TeamTable::foreign_folders(home, catalog.folders())?;
+        catalog.conversations.retain(|saved| !foreign.contains(&saved.folder));
+        Ok(catalog)
     }
 
     /// Removes the conversations that may not be searched, and returns them.

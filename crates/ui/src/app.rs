@@ -22,6 +22,7 @@ use crate::bindings::{self, InputBoxPurpose, KeyBinding, TuiEnvironment};
 use crate::detail::DetailPaneWriter;
 use crate::editor::LineEditor;
 use crate::lists::{TuiListBuilder, TuiRowSubject, TuiTab, TuiTabLists};
+use crate::other_teams::TuiTeams;
 use crate::pane::DetailPane;
 use crate::theme::{BAD, GOOD, WARN};
 use review::ReviewState;
@@ -49,6 +50,7 @@ pub(crate) struct TuiApp {
     /// Where the detail pane was last drawn, for the mouse wheel.
     pub(crate) detail_area: Rect,
     pub(crate) around: TuiEnvironment,
+    pub(crate) teams: TuiTeams,
     pub(crate) review: ReviewState,
     /// The name of the worker whose prompt is being typed.
     new_name: Option<SessionName>,
@@ -110,6 +112,7 @@ impl TuiApp {
             flash: None,
             detail_area: Rect::default(),
             around: TuiEnvironment::default(),
+            teams: TuiTeams::default(),
             review: ReviewState::default(),
             new_name: None,
             chosen: None,
@@ -149,6 +152,7 @@ impl TuiApp {
                 self.drop_stale_question();
             }
             TuiBackendUpdate::Away(why) => self.away = Some(why),
+            TuiBackendUpdate::OtherTeam(index, needs) => self.teams.others[index].1 = needs,
             TuiBackendUpdate::Content(wanted, content, names)
                 if Some(&wanted) == self.content_request().as_ref() =>
             {

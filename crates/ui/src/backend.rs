@@ -48,6 +48,8 @@ pub(crate) enum TuiBackendUpdate {
     /// An action succeeded. An empty text shows no message.
     Done(String),
     Failed(UserAction, String),
+    /// What needs the person in the other team at this position.
+    OtherTeam(usize, Option<String>),
 }
 
 /// The part of the interface that talks to the daemon.

@@ -288,7 +288,16 @@ fn status_lines(app: &TuiApp, room: usize) -> Vec<Line<'static>> {
             .take(3)
             .map(move |row| Line::styled(row, style))
     };
-    offline_note.into_iter().chain(flash).flat_map(wrap).collect()
+    let teams = app
+        .teams
+        .needs()
+        .take(3)
+        .map(|text| (text, WARN))
+        .chain(app.teams.heading().map(|text| (text, DIM)));
+    let teams = teams.map(|(text, style)| {
+        Line::styled(truncate_to_width(&format!(" {}", safe_line(&text)), room), style)
+    });
+    offline_note.into_iter().chain(flash).flat_map(wrap).chain(teams).collect()
 }
 
 /// Lists the currently available keys. Help and quit are always shown, and other keys are dropped

@@ -19,6 +19,7 @@ mod draw;
 pub mod editor;
 pub mod keyboard;
 mod lists;
+mod other_teams;
 mod pane;
 mod paste;
 mod patch;

@@ -9,6 +9,7 @@ use messaging_actions::feed::OverviewFeed;
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_actions::workers;
 use messaging_client::Place;
+use messaging_core::ids::Label;
 use messaging_ipc::methods::session::Register;
 use messaging_ipc::shapes::A2aObject;
 use messaging_runtime::clock::SystemClock;
@@ -16,12 +17,14 @@ use ratatui::Terminal;
 use ratatui::backend::CrosstermBackend;
 use ratatui::crossterm::event::{Event, MouseEventKind};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
 use crate::app::TuiApp;
 use crate::backend::{TuiActionRunner, TuiBackend};
 use crate::bindings::TuiEnvironment;
 use crate::keyboard::{KeyboardInput, KeyboardReader, TerminalMode};
+use crate::other_teams::{self, TuiTeams};
 use crate::saver::AttachmentSaver;
 use crate::{drafts, draw};
 
@@ -43,6 +46,10 @@ pub struct TuiOptions {
     pub color: bool,
     /// Saves attachments.
     pub save: SaveAttachmentsFn,
+    /// The name of the home's team, if the person is in several.
+    pub team: Option<Label>,
+    /// Their other teams with their homes, starting with the next.
+    pub other_teams: Vec<(Label, PathBuf)>,
 }
 
 /// Why the interface closed.
@@ -50,6 +57,8 @@ pub struct TuiOptions {
 pub enum TuiExitReason {
     /// The person quit.
     Quit,
+    /// The person wants to see their next team.
+    NextTeam,
     /// Ctrl-C or a signal.
     Interrupted,
 }
@@ -74,6 +83,10 @@ pub fn run(options: TuiOptions) -> Pin<Box<dyn Future<Output = io::Result<TuiExi
                 AttachmentSaver { save: options.save, place: options.place, updates: tell.clone() },
             ),
         };
+        let mut watchers = JoinSet::new();
+        for (index, (_, home)) in options.other_teams.iter().enumerate() {
+            watchers.spawn(other_teams::watch(index, home.clone(), tell.clone()));
+        }
         let backend = tokio::spawn(backend.serve(queued, wanted, tell));
 
         let mut keyboard = KeyboardReader::open(TerminalMode::Screen)?;
@@ -89,6 +102,8 @@ pub fn run(options: TuiOptions) -> Pin<Box<dyn Future<Output = io::Result<TuiExi
             harnesses: workers::installed_harnesses(),
             tmux: workers::tmux_socket(),
         };
+        app.teams =
+            TuiTeams::new(options.team, options.other_teams.into_iter().map(|(name, _)| name));
         app.drafts = drafts::load(&options.home);
 
         let mut ticker = tokio::time::interval(Duration::from_secs(1));
@@ -110,7 +125,11 @@ pub fn run(options: TuiOptions) -> Pin<Box<dyn Future<Output = io::Result<TuiExi
                 want.send_replace(content_request);
             }
             if app.has_quit() {
-                break Ok(TuiExitReason::Quit);
+                break Ok(if app.teams.wants_next {
+                    TuiExitReason::NextTeam
+                } else {
+                    TuiExitReason::Quit
+                });
             }
             tokio::select! {
                 biased;

@@ -18,7 +18,6 @@ mod briefing;
 mod daemon;
 mod gate;
 pub mod handoff;
-pub mod home_file;
 mod idle;
 mod keeper;
 mod launch;

@@ -39,7 +39,7 @@ pub use check::record::{CheckOutcome, CheckState};
 pub use create::PlannedWorktree;
 pub use create::base::WorktreeBase;
 pub use create::import::ReceivedPatch;
-pub use create::location::is_among_worktrees;
+pub use create::location::{checkout_of, is_among_worktrees};
 pub use editor::edit_text;
 use git::checkout::{self, GitCheckout};
 pub use handoff::BundleContents;

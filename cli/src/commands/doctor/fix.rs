@@ -89,7 +89,7 @@ async fn plan_setup_repair(
     scope: &SetupScope,
 ) -> Result<Option<(HarnessSetupPlan, DesiredSetup)>, CliError> {
     let settings_dirs = user_settings_dirs(context)?;
-    let home = context.home()?;
+    let home = context.setup_home()?;
     let edited_files = SetupEditedFiles::of(harness, scope, &settings_dirs, &home);
     let installed_setup = match InstalledHarnessSetup::read(harness, scope, &settings_dirs)
         .map_err(to_cli_error)?

@@ -250,7 +250,7 @@ fn plan_harness_setup(
         return Ok(HarnessSetupStatus::Elsewhere(format!(
             "stays with {}; to move it here, run `messaging --home {} setup {} --add --move`",
             display_path(&other),
-            quoted(&context.home()?.to_string_lossy()),
+            quoted(&context.setup_home()?.to_string_lossy()),
             harness.name()
         )));
     }
@@ -260,7 +260,7 @@ fn plan_harness_setup(
             harness,
             &SetupScope::User,
             places,
-            &context.home()?,
+            &context.setup_home()?,
             Some(&desired_setup),
         ) {
             Ok(plan) if plan.has_no_changes() => HarnessSetupStatus::Done,

@@ -4,22 +4,26 @@
 use messaging_actions::needs::{AttentionItemSummary, AttentionKind};
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::wording::count_with_noun;
+use messaging_core::ids::Label;
 use messaging_ipc::shapes::{DirectoryHealth, RelayState};
 use messaging_worker::WorkerNextStep;
 
 use crate::computer::status_report::{StatusCommandData, relay_remedy};
+use crate::error::CliError;
+use crate::teams::with_team_option;
 use crate::terminal::render::{self, KeyValueList};
 use crate::terminal::screen::{OutputSettings, TextStyle};
 
 /// The most lines that needs take, so that the workers stay on the screen.
 const NEED_LINES: usize = 7;
+const OTHER_TEAM_LINES: usize = 4;
 /// The most awaited exchanges, and the most allowed conversations.
 const EXCHANGE_LINES: usize = 3;
 /// The fewest columns for a need's text. With less, its command goes on the next line.
 const LEAST_TEXT: usize = 12;
 
 /// One line under "Needs you".
-struct NeedLine {
+pub(crate) struct NeedLine {
     /// The line that counts the others has none.
     kind: Option<AttentionKind>,
     text: String,
@@ -30,18 +34,36 @@ impl NeedLine {
     fn word(&self) -> &'static str {
         self.kind.map_or("", AttentionKind::as_str)
     }
+
+    pub(crate) fn to_sentence(&self) -> String {
+        format!("{} {} (`{}`)", self.word(), self.text, self.command).trim_start().to_owned()
+    }
+
+    fn in_team(self, name: &Label) -> Self {
+        Self { command: with_team_option(&self.command, name), ..self }
+    }
 }
 
 impl StatusCommandData {
     pub(crate) fn render_brief(&self, screen: &OutputSettings) -> String {
         let problems = self.problems(screen).render(screen);
-        let attention_text = match &self.attention_lines()[..] {
-            [] if problems.is_empty() => "Nothing needs you.\n".to_owned(),
-            [] => String::new(),
-            lines => {
-                screen.paint(TextStyle::Strong, "Needs you") + "\n" + &render_needs(screen, lines)
-            }
+        let others = self.lines_of_other_teams(screen, OTHER_TEAM_LINES);
+        let mut lines = self.attention_lines(NEED_LINES);
+        let name = self.teams.own_name.as_ref();
+        if let Some(name) = name.filter(|_| self.teams.is_elsewhere) {
+            lines = lines.into_iter().map(|line| line.in_team(name)).collect();
+        }
+        let render_section = |name: Option<&Label>, lines: &[NeedLine]| {
+            let heading =
+                name.map_or("Needs you".to_owned(), |name| format!("Needs you in {name}"));
+            screen.paint(TextStyle::Strong, &heading) + "\n" + &render_needs(screen, lines)
         };
+        let mut attention_text = match &lines[..] {
+            [] if problems.is_empty() && others.is_empty() => "Nothing needs you.\n".to_owned(),
+            [] => String::new(),
+            lines => render_section(name, lines),
+        };
+        attention_text.extend(others.iter().map(|(name, lines)| render_section(Some(name), lines)));
 
         let mut parts =
             vec![problems + &attention_text + &self.render_exchanges(screen, EXCHANGE_LINES)];
@@ -82,7 +104,35 @@ impl StatusCommandData {
         facts
     }
 
-    fn attention_lines(&self) -> Vec<NeedLine> {
+    /// Lists each other team in which something needs the person, with at most `limit` lines.
+    pub(crate) fn lines_of_other_teams(
+        &self,
+        screen: &OutputSettings,
+        limit: usize,
+    ) -> Vec<(&Label, Vec<NeedLine>)> {
+        let problem = |text: &str, command: &str| NeedLine {
+            kind: Some(AttentionKind::Alarm),
+            text: text.to_owned(),
+            command: format!("messaging {command}"),
+        };
+        let lines_of = |status: &Result<Self, CliError>| match status {
+            Ok(status) => {
+                let has_problem = !status.problems(screen).render(screen).is_empty();
+                let problem = has_problem.then(|| problem("a problem with this team", "status"));
+                problem.into_iter().chain(status.attention_lines(limit)).collect()
+            }
+            Err(fault) if fault.is_daemon_unavailable() => {
+                vec![problem("its daemon is not running", "daemon start")]
+            }
+            Err(fault) => vec![problem(&render::safe_line(&fault.message), "doctor")],
+        };
+        let teams = self.teams.others.iter().map(|(name, status)| {
+            (name, lines_of(status).into_iter().map(|line| line.in_team(name)).collect::<Vec<_>>())
+        });
+        teams.filter(|(_, lines)| !lines.is_empty()).collect()
+    }
+
+    fn attention_lines(&self, limit: usize) -> Vec<NeedLine> {
         let is_ready_to_merge = |need: &&AttentionItemSummary| {
             need.kind == AttentionKind::Review && need.worker_step == Some(WorkerNextStep::Merge)
         };
@@ -119,8 +169,8 @@ impl StatusCommandData {
             command: format!("messaging {verb}"),
         }));
 
-        if lines.len() > NEED_LINES {
-            let text = format!("{} more", lines.split_off(NEED_LINES - 1).len());
+        if lines.len() > limit {
+            let text = format!("{} more", lines.split_off(limit - 1).len());
             lines.push(NeedLine {
                 kind: None,
                 text,
@@ -154,7 +204,9 @@ impl StatusCommandData {
         }
 
         let mut facts: Vec<_> = status.identity.iter().map(|me| self.device_name(me)).collect();
-        if let Some(team) = &status.team
+        if let Some(name) = &self.teams.own_name {
+            facts.push(format!("team {name}"));
+        } else if let Some(team) = &status.team
             && !status.is_personal()
         {
             let name = team.name.as_str();

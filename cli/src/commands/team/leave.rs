@@ -41,6 +41,19 @@ pub(crate) struct TeamLeaveArgs {}
 
 impl TeamLeaveArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let mut output = Self::leave(context).await?;
+        if let (Some(note), Some(chosen)) =
+            (&mut output.note, context.team()?.filter(|chosen| !chosen.row.is_first()))
+        {
+            *note += &format!(
+                " To take the team off this computer, run `messaging teams remove {}`.",
+                chosen.row.name
+            );
+        }
+        Ok(output)
+    }
+
+    async fn leave(context: &CliContext) -> Result<CliOutput, CliError> {
         let link = context.connect().await?;
         if let Ok(status) = link.call::<call::DaemonStatus>(&Nothing {}).await
             && team_archive::is_team_unusable(&link, &status).await?

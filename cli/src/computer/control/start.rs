@@ -106,6 +106,7 @@ pub(crate) async fn is_running(context: &CliContext) -> Result<bool, CliError> {
 
 /// Returns the socket location for a daemon that this user starts.
 pub(super) fn own_socket_location(context: &CliContext) -> Result<Place, CliError> {
+    crate::teams::require_team(context)?;
     if context.globals.run.is_some()
         || (context.globals.home.is_none() && context.environment.run.is_some())
     {

@@ -46,7 +46,7 @@ pub(super) async fn check_all_harnesses(
     context: &CliContext,
     link: Option<&DaemonLink<'_>>,
 ) -> Vec<DoctorCheck> {
-    let (Ok(places), Ok(home)) = (user_settings_dirs(context), context.home()) else {
+    let (Ok(places), Ok(home)) = (user_settings_dirs(context), context.setup_home()) else {
         return Vec::new();
     };
     let current_dir = std::env::current_dir().unwrap_or_else(|_| places.user.clone());

@@ -5,6 +5,7 @@ use std::io;
 use std::path::{MAIN_SEPARATOR, Path};
 
 use messaging_daemon_engine::LAYOUT;
+use messaging_harness::teams;
 use messaging_relay_engine::TEAM_RELAY;
 use messaging_runtime::hosting::RendezvousToken;
 use messaging_store::StoreLayout;
@@ -33,11 +34,13 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
         _ if is_temporary => BackupRule::Never,
         // The daemon's own snapshot has these.
         ["messaging.db" | "config.json" | "manifest.json"] => BackupRule::Never,
+        // Each further team's daemon takes a snapshot of its own.
+        [teams::FOLDER, ..] => BackupRule::Never,
         // Each backup has its own.
         [".gitignore"] => BackupRule::Never,
         ["archive", _, "messaging.db" | "config.json"] => BackupRule::Always,
         ["archive", _, rest @ ..] => rule(rest)?,
-        ["drafts.json" | crate::why::authors::FILE]
+        ["drafts.json" | teams::FILE | crate::why::authors::FILE]
         | ["chat-files" | "files", _]
         | ["tau", "tau.db" | "settings.json"] => BackupRule::Always,
 
@@ -109,6 +112,7 @@ impl BackupList {
                     list.included.push(name)
                 }
                 name if name == "config.json" => {}
+                _ if path.ancestors().any(|above| teams::first_home(above) != above) => {}
                 name => list.unknown.push(name),
             }
         }

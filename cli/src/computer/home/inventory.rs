@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use messaging_core::file::FileId;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_daemon_engine::config::DaemonConfig;
-use messaging_harness::folder;
+use messaging_harness::{folder, teams};
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::files::GIT_IGNORE;
 use messaging_runtime::hosting::RendezvousToken;
@@ -75,12 +75,13 @@ impl HomeFileInventory {
             let path = entry.path();
             let name = entry.file_name().into_string().unwrap_or_default();
             let path_components = [names, &[name.as_str()]].concat();
+            let in_home = strip_further_home(&path_components);
             let kind = entry.file_type()?;
-            if kind.is_dir() && is_scratch(&path_components) && folder::is_usable(&path) {
+            if kind.is_dir() && is_scratch(in_home) && folder::is_usable(&path) {
                 self.scratch.push(path);
-            } else if kind.is_dir() && is_own_folder(&path_components) {
+            } else if kind.is_dir() && is_own_folder(in_home) {
                 self.scan_folder(&path, &path_components)?;
-            } else if !kind.is_dir() && !kind.is_symlink() && is_own_file(&path, &path_components) {
+            } else if !kind.is_dir() && !kind.is_symlink() && is_own_file(&path, in_home) {
                 self.files.push(path);
             } else {
                 self.others.push(path);
@@ -100,6 +101,14 @@ impl HomeFileInventory {
     }
 }
 
+/// Strips the folder of a further team, which is a whole home.
+fn strip_further_home<'a>(names: &'a [&'a str]) -> &'a [&'a str] {
+    match names {
+        [teams::FOLDER, number, rest @ ..] if is_number(number) => rest,
+        _ => names,
+    }
+}
+
 /// Strips the folder of an archived or a staged team, which is a home itself.
 fn strip_nested_home<'a>(names: &'a [&'a str]) -> Option<&'a [&'a str]> {
     match names {
@@ -113,7 +122,7 @@ fn is_own_folder(names: &[&str]) -> bool {
     match strip_nested_home(names).unwrap_or(names) {
         []
         | ["archive" | "chat-files" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
-        | ["scp" | "setup" | "tau" | "web"]
+        | ["scp" | "setup" | "tau" | teams::FOLDER | "web"]
         | ["harness", "guards" | "logs" | "merges" | "providers" | "workers" | "worktrees"]
         | ["harness", "workers", "open" | "branch" | "closed" | "windows"]
         | ["harness", "worktrees", _]
@@ -154,6 +163,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
         [crate::mail::last_read::FILE] => has_members(path, &["id", "shownAt"]),
         [crate::why::authors::FILE] => has_members(path, &["authors"]),
         ["shares.json"] => has_members(path, &["shares"]),
+        [teams::FILE] => has_members(path, &["teams"]),
         ["drafts.json"] => {
             serde_json::from_slice::<Vec<(IgnoredAny, String)>>(&read_file_start(path)).is_ok()
         }
@@ -182,6 +192,7 @@ fn is_own_file(path: &Path, names: &[&str]) -> bool {
                 && (has_sibling_file("relay.db-lock") || has_sibling_file("relay.db-tls.key"))
         }
         ["run", ".lock" | "messagingd.lock" | "messagingd.owner"] => true,
+        ["run", teams::news::FILE] => read_file_start(path).is_empty(),
         ["run", name] => {
             let socket = name.strip_suffix(".sock").or_else(|| name.strip_suffix(".pipe"));
             is_database(name, "messagingd.lock.db")

@@ -8,6 +8,7 @@ use std::path::Path;
 use messaging_harness::settings::SetupScope;
 use messaging_harness::setup::InstalledHarnessSetup;
 use messaging_harness::table::Harness;
+use messaging_harness::teams::first_home;
 use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::secret_service::{DefaultCollection, is_plain_text};
 use serde::Deserialize;
@@ -82,7 +83,7 @@ pub(crate) fn is_default_store(
     let home = context.home()?;
     let environment = &context.environment;
     let is_default_home =
-        environment.user.as_ref().is_some_and(|user| user.join(".messaging") == home);
+        environment.user.as_ref().is_some_and(|user| user.join(".messaging") == first_home(&home));
     Ok(is_default_home
         && prompt::can_ask()
         && environment.desktop

@@ -38,7 +38,7 @@ pub(crate) async fn ensure_joined(
                 Code::InvalidState,
                 "this messaging folder belongs to another key directory and cannot switch",
             )
-            .with_remedy("use another folder with --home, or omit the directory."))
+            .with_remedy("to be in both, run `messaging login DIRECTORY --folder DIR`. Otherwise omit the directory."))
         }
         (RealmKind::Roster, None) if status.is_personal() => Err(CliError::new(
             Code::InvalidState,
@@ -52,10 +52,10 @@ pub(crate) async fn ensure_joined(
             Code::InvalidState,
             "this messaging folder belongs to a team, and teams have no accounts",
         )
-        .with_remedy(format!(
-            "run `messaging {command}` with another folder (--home). To connect another computer \
-             to the team, run `messaging device add`."
-        ))),
+        .with_remedy(
+            "to be in both, run `messaging login DIRECTORY --folder DIR`. To connect another computer \
+             to the team, run `messaging device add`.",
+        )),
         (RealmKind::None, None) => Err(CliError::usage(
             "no key directory was given, and this messaging folder has not joined one",
             format!(

@@ -34,6 +34,8 @@ use crate::terminal::render;
 pub(crate) struct InitTeamOptions {
     pub(crate) person: Option<RosterPerson>,
     pub(crate) label: Option<Label>,
+    /// The name of a team that is created. By default it is named after the person.
+    pub(crate) team_name: Option<TeamName>,
     pub(crate) invite: Option<ParsedInviteTicket>,
     /// Whether an invite to the home's own team may move the device to another relay, or make it join anew.
     pub(crate) may_rejoin: bool,
@@ -84,6 +86,19 @@ impl ParsedInviteTicket {
             inviter: InvitingDevice::of_ticket(&pasted_ticket),
             own_devices,
         })
+    }
+
+    /// Whether a home is in the ticket's team.
+    pub(crate) fn is_for_home(&self, home: &Path) -> Result<bool, CliError> {
+        Ok(ConfigFile::read(home)?.get(&["teamId"])? == Some(self.ticket.team.as_str().into()))
+    }
+
+    /// Whether the context's home has other people in it, so that the ticket cannot replace its team.
+    pub(crate) async fn needs_further_home(&self, context: &CliContext) -> Result<bool, CliError> {
+        let (kind, _) = HomeRealmKind::of_home(context).await?;
+        let is_kept =
+            matches!(kind, HomeRealmKind::Directory | HomeRealmKind::Team { own_team: None, .. });
+        Ok(is_kept && !self.is_for_home(&context.home()?)?)
     }
 
     /// Whether the ticket is for the team in the settings, but has another relay, pin or route.
@@ -175,6 +190,19 @@ enum HomeRealmKind {
 }
 
 impl HomeRealmKind {
+    /// Also returns the context of the team that an interrupted run has joined, which then counts as the home's.
+    async fn of_home(context: &CliContext) -> Result<(Self, Option<CliContext>), CliError> {
+        let pending_switch = switch::pending_switch_context(context)?;
+        let kind = match &pending_switch {
+            Some(joined) => Self::of_settings(joined)?,
+            None if control::is_running(context).await? => {
+                Self::of_daemon(&context.connect().await?, &context.home()?).await?
+            }
+            None => Self::of_settings(context)?,
+        };
+        Ok((kind, pending_switch))
+    }
+
     async fn of_daemon(link: &DaemonLink<'_>, home: &Path) -> Result<Self, CliError> {
         let mut status = fetch_daemon_status(link).await?;
         if status.relay.url.is_some() && status.relay.state != RelayState::Connected {
@@ -256,14 +284,7 @@ impl InitTeamPlan {
         };
         team::check_name(&person)?;
         let label = team::label_or_default(options.label.clone())?;
-        let pending_switch = switch::pending_switch_context(context)?;
-        let realm_kind = match &pending_switch {
-            Some(joined) => HomeRealmKind::of_settings(joined)?,
-            None if control::is_running(context).await? => {
-                HomeRealmKind::of_daemon(&context.connect().await?, &context.home()?).await?
-            }
-            None => HomeRealmKind::of_settings(context)?,
-        };
+        let (realm_kind, pending_switch) = HomeRealmKind::of_home(context).await?;
         let home = context.home()?;
         let settings = ConfigFile::read(&home)?;
         let stored_key = settings.get(&["relayKey"])?;
@@ -344,7 +365,7 @@ impl InitTeamPlan {
             HomeRealmKind::Directory if invite.is_some() || relay.is_some() => {
                 Err(invalid_state_error(
                     "this messaging folder is in a key directory, so it cannot be in a team",
-                    "use another folder (--home) for the team.",
+                    "to be in both, run `messaging join -` in the project's folder, without --home and MESSAGING_HOME.",
                 ))
             }
             // Refuse rather than start over, which would separate this device's keys from their
@@ -397,7 +418,10 @@ impl InitTeamPlan {
             }
             (Some(invite), _) if self.is_rejoining => steps.extend(invite.rejoin_steps(label)),
             (None, HomeRealmKind::Nothing) => steps.extend([
-                format!("Create a personal team, in which you are {person}@{label}"),
+                match &self.options.team_name {
+                    Some(_) => format!("Create that team, in which you are {person}@{label}"),
+                    None => format!("Create a personal team, in which you are {person}@{label}"),
+                },
                 explanation("--person and --label change that."),
             ]),
             _ => {}
@@ -478,7 +502,8 @@ impl InitTeamPlan {
                 };
             }
             (None, HomeRealmKind::Nothing) => {
-                let team = TeamName::parse(&format!("{}'s team", self.person))?;
+                let named_after_person = || TeamName::parse(&format!("{}'s team", self.person));
+                let team = self.options.team_name.clone().map_or_else(named_after_person, Ok)?;
                 let person = self.person.clone();
                 let label = self.label.clone();
                 link.call::<call::TeamCreatePersonal>(&CreatePersonal { team, person, label })
@@ -506,8 +531,8 @@ fn other_team_error(is_only_person: bool) -> CliError {
         "you are its only person, so run `messaging team leave`, which archives it, and then run \
          this again."
     } else {
-        "to switch teams, run `messaging team leave` first. To be in both, set MESSAGING_HOME to \
-         another folder in your shell, and run this again there."
+        "to switch teams, run `messaging team leave` first. To be in both, run `messaging join -` in \
+         the project's folder, without --home and MESSAGING_HOME."
     };
     invalid_state_error(
         "this messaging folder is already in another team, which has a relay",

@@ -54,7 +54,7 @@ fn key(author: &CommitAuthor) -> String {
 
 #[cfg(test)]
 mod tests {
-    use messaging_worker::home_file;
+    use messaging_runtime::home_file;
 
     use super::*;
 

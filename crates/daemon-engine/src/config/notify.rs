@@ -17,13 +17,6 @@ pub struct NotifyConfig {
     pub muted_channels: Vec<String>,
 }
 
-impl NotifyConfig {
-    /// Whether any notification method is enabled.
-    pub(crate) fn is_on(&self) -> bool {
-        self.desktop || self.command.is_some()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -32,7 +25,8 @@ mod tests {
 
     #[test]
     fn notifications_are_off_by_default_and_a_bad_value_names_its_key() {
-        assert!(!DaemonConfig::default().notify.is_on());
+        let default = DaemonConfig::default().notify;
+        assert!(!default.desktop && default.command.is_none());
         for (key, value) in [
             ("command", json!([])),
             ("command", json!(["notify"])),

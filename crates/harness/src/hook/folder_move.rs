@@ -9,6 +9,7 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 use super::{CALLS, HookHandler};
 use crate::hook_state::LockedHookState;
 use crate::session_file::LoadedSessionFile;
+use crate::teams::news::OtherTeams;
 use crate::workspace::{GitCheckoutInfo, repository_of};
 
 impl HookHandler<'_> {
@@ -26,6 +27,13 @@ impl HookHandler<'_> {
         let reported = self.event.cwd.as_ref().filter(|cwd| *cwd != known)?;
         let checkout = GitCheckoutInfo::containing(&files::real(reported).ok()?)?;
         if known.exists() && GitCheckoutInfo::containing(known)?.root == checkout.root {
+            return None;
+        }
+
+        // The team would learn the name of a worktree that is not its own.
+        if OtherTeams::of(self.place)
+            .is_some_and(|others| others.of_folder(&checkout.root).is_some())
+        {
             return None;
         }
 

@@ -114,7 +114,7 @@ impl HookHandler<'_> {
             && claude_code::settings::is_approved_by_setup(
                 &call.tool,
                 self.event.cwd.as_ref()?,
-                self.place.home_folder()?,
+                crate::teams::first_home(self.place.home_folder()?),
             );
         is_allowed.then_some(HookPermissionDecision::Allow { input: None })
     }

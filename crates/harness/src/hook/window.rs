@@ -31,9 +31,9 @@ impl HookHandler<'_> {
         print: HookPrintFn<'_>,
     ) -> Option<()> {
         let deadline = Instant::now() + CALLS;
-        let daemon = super::connect(self.place, deadline);
+        let mut daemon = super::connect(self.place, deadline);
         let lines =
-            daemon.zip(session_file).map(|(mut daemon, file)| window_line::take(&mut daemon, file));
+            session_file.map(|file| window_line::take(daemon.as_mut(), self.place, file, None));
         let text = lines.unwrap_or_default().join("\n");
         print(&block(if text.is_empty() { window_line::FALLBACK } else { &text }));
 
@@ -75,7 +75,7 @@ impl HookHandler<'_> {
                     && !self.has_no_window(session_file) =>
             {
                 daemon.set_deadline(Instant::now() + CALLS / 4);
-                window_line::take(daemon, session_file)
+                window_line::take(Some(daemon), self.place, session_file, self.event.cwd.as_deref())
             }
             _ => Vec::new(),
         }

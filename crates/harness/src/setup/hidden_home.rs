@@ -25,9 +25,10 @@ const MARK: &str = " # messaging setup --hide-home";
 /// Marks a `default_permissions` that the file did not have.
 const ADDED: &str = " # messaging setup --hide-home; this overrides sandbox_mode";
 
-/// Returns the path to deny: the home, or only its key file if the person works in that folder.
+/// Returns the path to deny: the home with those of all further teams, or only its key file if the person works in that folder.
 #[must_use]
 pub fn path(home: &Path, places: &UserSettingsDirs) -> PathBuf {
+    let home = crate::teams::first_home(home);
     let is_shared =
         resolve_links(&places.user).starts_with(resolve_links(home)) || home.join(".git").exists();
     if is_shared { home.join(KEYS) } else { home.to_owned() }

@@ -2,6 +2,7 @@
 //! Spec: §11 "Clients", "Requests in the window"
 
 use std::io::Write as _;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
@@ -20,6 +21,7 @@ use crate::note::NUDGE;
 use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::LoadedSessionFile;
 use crate::table::{Harness, WakeMethod};
+use crate::teams::news::OtherTeams;
 use crate::window_line::{self, ProgramStamp};
 
 /// Why a waiter sends a prompt.
@@ -67,7 +69,7 @@ pub(crate) fn wait(
         };
         let lines = line_timing();
         facts.set(SessionFact::WaiterShowsLines, lines.is_some());
-        match call_daemon(place, window, lines, &session_file).unwrap_or(Waited::Gone) {
+        match wait_once(place, window, lines, &session_file).unwrap_or(Waited::Gone) {
             Waited::Replaced { show: Some(WindowDisplay::Form) } => {
                 _ = session_file.host().and_then(|host| form::trigger(place, host))
             }
@@ -90,6 +92,37 @@ pub(crate) fn wait(
                 return take_wake(&session_file.shown).then_some(WakeReason::News(None));
             }
             Waited::Gone => std::thread::sleep(RETRY),
+        }
+    }
+}
+
+/// Waits for the daemon, and for news in another team, of which that daemon knows nothing.
+fn wait_once(
+    place: &Place,
+    window: Option<Harness>,
+    lines: Option<LineTiming>,
+    session_file: &LoadedSessionFile,
+) -> Result<Waited, ClientError> {
+    let Some(others) = lines.and_then(|_| OtherTeams::of(place)) else {
+        return call_daemon(place, window, lines, session_file);
+    };
+    let (sender, answer) = mpsc::channel();
+    let (own_place, own_file) = (place.clone(), session_file.clone());
+    std::thread::spawn(move || sender.send(call_daemon(&own_place, window, lines, &own_file)));
+    loop {
+        match answer.recv_timeout(OTHER_TEAMS) {
+            Ok(waited) => return waited,
+            Err(RecvTimeoutError::Disconnected) => return Ok(Waited::Gone),
+            Err(RecvTimeoutError::Timeout) if lines == Some(LineTiming::Always) => {
+                write_lines(others.take_lines(session_file, None));
+            }
+            Err(RecvTimeoutError::Timeout) => {
+                if !read_unlocked(&session_file.shown).turn.is_running()
+                    && others.queue_lines(session_file, None)
+                {
+                    return Ok(Waited::Replaced { show: Some(WindowDisplay::Line) });
+                }
+            }
         }
     }
 }
@@ -123,14 +156,17 @@ fn call_daemon(
 
 /// Writes the window's lines on standard error, which our plugin or extension shows.
 fn print_lines(place: &Place, session_file: &LoadedSessionFile) {
-    if let Ok(mut daemon) =
-        Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + HOOK)
-    {
-        for line in window_line::take(&mut daemon, session_file) {
-            let _ = writeln!(std::io::stderr(), "{line}");
-        }
+    let mut daemon = Blocking::connect_to_any_version(place, Socket::Agent, Instant::now() + HOOK);
+    write_lines(window_line::take(daemon.as_mut().ok(), place, session_file, None));
+}
+
+fn write_lines(lines: Vec<String>) {
+    for line in lines {
+        let _ = writeln!(std::io::stderr(), "{line}");
     }
 }
 
+/// How often a waiter looks for news in the other teams.
+const OTHER_TEAMS: Duration = Duration::from_secs(3);
 /// How long one `news.wait` call lasts before it is made again.
 const CALL: Duration = Duration::from_secs(24 * 60 * 60);

@@ -205,7 +205,7 @@ def test_a_handoff_outlasts_ten_days_of_absence(lab, to, absent):
         receiver.cli("daemon", "stop", "--yes")
     hand_over(alice, f"messaging handoff {there} --no-conversation")
     keeper = lab.alice if absent == "receiver" else receiver
-    assert until(lambda: len(list(keeper.home.glob(".messaging/chat-files/*"))) == 2)
+    assert until(lambda: len(list(keeper.home.glob(".messaging/chat-files/*.kept"))) == 2)
 
     for person in (lab.alice, receiver):
         person.run("daemon", "stop", "--yes")
@@ -217,5 +217,6 @@ def test_a_handoff_outlasts_ten_days_of_absence(lab, to, absent):
         person.cli("daemon", "start")
 
     wait_for_handoff(receiver, 180)
-    receiver.cli("continue", "--yes")
+    # The sender uploads the files again while the message travels.
+    assert until(lambda: receiver.run("continue", "--yes").returncode == 0, 30), receiver.run("continue", "--yes")
     assert (worktrees_of(receiver)[0] / "refund.py").read_text() == "price = 10\n"

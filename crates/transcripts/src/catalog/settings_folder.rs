@@ -21,7 +21,8 @@ impl SettingsFolder {
     /// Lists the folders that the variables name, the default ones, and those that `setup` has changed.
     #[must_use]
     pub fn all(variables: &Variables, home: &Path) -> Vec<Self> {
-        let changed_files = SettingsBackup::changed_paths(home);
+        let changed_files =
+            SettingsBackup::changed_paths(messaging_harness::teams::first_home(home));
         let mut folders = Vec::<Self>::new();
         for (harness, file_name) in
             [(ShareHarness::ClaudeCode, ".claude.json"), (ShareHarness::Codex, "config.toml")]

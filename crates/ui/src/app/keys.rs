@@ -72,6 +72,10 @@ impl TuiApp {
 
         match key.code {
             KeyCode::Char('q') => self.mode = TuiInputMode::Quit,
+            KeyCode::Char('T') if !self.teams.others.is_empty() => {
+                self.teams.wants_next = true;
+                self.mode = TuiInputMode::Quit;
+            }
             KeyCode::Char('?') => self.mode = TuiInputMode::Help,
             KeyCode::Char(digit @ '1'..='4') => {
                 self.switch_tab(TuiTab::ALL[digit as usize - '1' as usize])

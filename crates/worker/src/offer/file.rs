@@ -13,7 +13,7 @@ use messaging_ipc::shapes::WorkerScope;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::home_file::{self, HomeFileError};
+use messaging_runtime::home_file::{self, HomeFileError};
 
 const FILE: &str = "offers.json";
 

@@ -29,7 +29,8 @@ pub(crate) fn sibling_folder(checkout: &Path) -> PathBuf {
 }
 
 /// Returns the checkout whose worktrees a folder holds, judging by its name.
-pub(crate) fn checkout_of(folder: &Path) -> Option<PathBuf> {
+#[must_use]
+pub fn checkout_of(folder: &Path) -> Option<PathBuf> {
     match folder.file_name()?.to_str()?.strip_suffix(FOLDER)? {
         "" => folder.parent().map(Path::to_owned),
         name => Some(folder.with_file_name(name)),

@@ -8,20 +8,31 @@ use messaging_core::code::Code;
 use messaging_core::ids::RelayUrl;
 use messaging_core::{input, url};
 
+use crate::context::CliContext;
 use crate::error::CliError;
 use crate::people::team::hosted_relay::interfaces::{self, InterfaceAddress, is_tailscale};
 use crate::terminal::{prompt, render};
 
 const PORT: u16 = 8_443;
 
+/// Returns the port for an address without one. Each further team has the next.
+pub(super) fn default_port(context: &CliContext) -> Result<u16, CliError> {
+    Ok(PORT + context.team()?.map_or(0, |chosen| u16::from(chosen.row.number.saturating_sub(1))))
+}
+
+/// Checks an address, whose default port is not known yet.
+pub(super) fn check(text: &str) -> Result<String, &'static str> {
+    parse(text, PORT).map(|_| text.to_owned())
+}
+
 /// Parses `HOST[:PORT]`, with an optional `wss://` or `https://` prefix.
-pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
+pub(super) fn parse(text: &str, port: u16) -> Result<RelayUrl, &'static str> {
     let text = input::value(text).trim_start_matches("wss://").trim_start_matches("https://");
     let text = text.trim_end_matches("/v1/connect").trim_end_matches('/');
     let address = match text.parse::<IpAddr>() {
-        Ok(ip) => SocketAddr::new(ip, PORT).to_string(),
+        Ok(ip) => SocketAddr::new(ip, port).to_string(),
         Err(_) if text.contains(':') && !text.ends_with(']') => text.to_owned(),
-        Err(_) => format!("{text}:{PORT}"),
+        Err(_) => format!("{text}:{port}"),
     };
     let is_wildcard = address.parse().is_ok_and(|socket: SocketAddr| socket.ip().is_unspecified());
     let is_usable = !is_wildcard && !address.contains(['/', '?']) && !address.ends_with(":0");
@@ -33,7 +44,7 @@ pub(super) fn parse(text: &str) -> Result<RelayUrl, &'static str> {
 }
 
 /// Lists this computer's addresses, and asks for one.
-pub(super) async fn prompt_for_address() -> Result<RelayUrl, CliError> {
+pub(super) async fn prompt_for_address(port: u16) -> Result<RelayUrl, CliError> {
     let local_addresses = interfaces::reachable_addresses();
     if !prompt::can_ask() {
         let ip_strings: Vec<_> =
@@ -72,7 +83,7 @@ pub(super) async fn prompt_for_address() -> Result<RelayUrl, CliError> {
                 .unwrap_or_default(),
             Err(_) => answer,
         };
-    parse(&address).map_err(|expected| {
+    parse(&address, port).map_err(|expected| {
         CliError::usage(format!("invalid address: expected {expected}"), "run the command again.")
     })
 }
@@ -133,12 +144,12 @@ mod tests {
             ("wss://localhost:8443/v1/connect", "localhost:8443"),
         ] {
             assert_eq!(
-                url::origin(parse(typed).unwrap().as_str()).unwrap(),
+                url::origin(parse(typed, PORT).unwrap().as_str()).unwrap(),
                 format!("wss://{origin}")
             );
         }
         for bad in ["", "0.0.0.0", "[::]:1", "ws://localhost", "a:b", "a:0", "a/b", "a b"] {
-            assert!(parse(bad).is_err(), "{bad}");
+            assert!(parse(bad, PORT).is_err(), "{bad}");
         }
     }
 }

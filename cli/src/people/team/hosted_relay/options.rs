@@ -25,9 +25,9 @@ const BEHIND_FUNNEL: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST
 // The options that say how the others reach the relay. A doc comment would replace the command's help.
 #[derive(Debug, clap::Args)]
 pub(crate) struct RelayAddressArgs {
-    /// Set the address that the others connect to; the default port is 8443 [default: the present one, or ask]
-    #[arg(long, value_name = "HOST[:PORT]", value_parser = address::parse)]
-    address: Option<RelayUrl>,
+    /// Set the address that the others connect to; the default port is 8443, or the next for each further team [default: the present one, or ask]
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = address::check)]
+    address: Option<String>,
     /// Listen here, if this computer does not own that address
     #[arg(long, value_name = "IP:PORT")]
     listen: Option<SocketAddr>,
@@ -162,8 +162,10 @@ impl RelayAddressArgs {
         }
 
         let is_route_enough = rendezvous.is_some() && self.listen.is_none();
-        let address = match self.address.or(kept.map(|kept| kept.relay.clone())) {
-            None if !is_route_enough => Some(address::prompt_for_address().await?),
+        let port = address::default_port(context)?;
+        let typed = self.address.and_then(|text| address::parse(&text, port).ok());
+        let address = match typed.or(kept.map(|kept| kept.relay.clone())) {
+            None if !is_route_enough => Some(address::prompt_for_address(port).await?),
             address => address,
         };
         let listen = match (&address, kept) {

@@ -31,11 +31,6 @@ pub(super) fn notification_for_notice(
     now: Ms,
 ) -> Result<Option<UserNotification>, StoreError> {
     let settings = &engine.config.notify;
-    // Skip the queries if nothing would deliver the notification.
-    if !settings.is_on() && engine.page.server.is_none() {
-        return Ok(None);
-    }
-
     let from = row.person.clone();
     let line = row.line;
     let notice = super::view(engine, view, row, settings.preview)?;

@@ -47,6 +47,7 @@ pub(crate) fn start(command: &[String], place: &Place, session_file: &LoadedSess
     };
     let mut waiter = program::named(&executable, name);
     program::in_background(&mut waiter).args(args).env(SESSION_FILE_VARIABLE, &session_file.shown);
+    waiter.envs(place.home_folder().map(|home| ("MESSAGING_HOME", home)));
     // Codex waits for a hook's streams to close.
     waiter.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     // Without a waiter, senders are told that their mail will not wake the agent.

@@ -1,12 +1,13 @@
-//! Reads and changes a private JSON file in the home that holds keys, such as `offers.json`.
+//! Reads and changes a private JSON file in the home, such as `offers.json`.
 
 use std::io::{self, Read as _};
 use std::path::Path;
 
 use messaging_core::input;
-use messaging_runtime::files;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+
+use crate::files;
 
 /// Says why a file cannot be read or written.
 #[derive(Clone, Debug)]

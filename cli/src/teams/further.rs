@@ -1,0 +1,255 @@
+//! Adds a home for a further team, and takes it back if the person does not get into that team.
+//! Spec: §11 "Several teams"
+
+use std::path::{Path, PathBuf};
+
+use messaging_actions::workers::current_folder;
+use messaging_core::code::Code;
+use messaging_core::ids::Label;
+use messaging_core::url::origin;
+use messaging_harness::teams::{self, NO_TEAM, TeamTable, main_checkout_of};
+use messaging_runtime::files::{self, IoResultExt as _};
+
+use super::{ChosenTeam, table_error};
+use crate::computer::config_file::ConfigFile;
+use crate::computer::control;
+use crate::computer::control::service::DaemonUserService;
+use crate::computer::home::inventory::HomeFileInventory;
+use crate::context::CliContext;
+use crate::error::CliError;
+use crate::people::team::membership::fetch_daemon_status;
+use crate::people::team::slugify;
+use crate::terminal::render::CliOutput;
+use crate::terminal::render::path::display_folder;
+
+/// The settings that a further team starts with, because they are about the person and not about a team.
+const COPIED_SETTINGS: [&str; 2] = ["notify", "window"];
+
+// A doc comment would replace the command's help.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub(crate) struct FurtherTeamArgs {
+    /// Keep the teams that you are in, and add this one under that name
+    #[arg(long, value_name = "NAME")]
+    pub(crate) new_team: Option<Label>,
+    /// Add the team for the agents in this folder [default: the current repository]
+    #[arg(long, value_name = "DIR")]
+    folder: Option<PathBuf>,
+}
+
+/// A further team that the table does not list yet.
+pub(crate) struct FurtherTeamPlan {
+    /// The context of its home.
+    pub(crate) context: CliContext,
+    pub(crate) team: ChosenTeam,
+    old_table: Option<TeamTable>,
+    folder: PathBuf,
+    /// The team that the folder has had.
+    old_team: Option<Label>,
+}
+
+impl FurtherTeamArgs {
+    pub(crate) const fn is_given(&self) -> bool {
+        self.new_team.is_some() || self.folder.is_some()
+    }
+
+    /// Plans the team. Without `--new-team`, it is named after `title`, or else after its folder.
+    pub(crate) async fn plan(
+        &self,
+        context: &CliContext,
+        title: Option<&str>,
+    ) -> Result<FurtherTeamPlan, CliError> {
+        let (old_table, mut table) = editable_table(context).await?;
+        let folder = choose_folder(self.folder.as_deref())?;
+        if context
+            .environment
+            .user
+            .as_ref()
+            .is_some_and(|user| files::destination(user).starts_with(&folder))
+            && self.folder.is_none()
+        {
+            return Err(CliError::usage(
+                format!(
+                    "you are already in the team {}, and a further one needs a folder",
+                    table.of_folder(&folder).name
+                ),
+                "run this again in the project's folder, or add --folder DIR. To switch teams, run `messaging team leave` first.",
+            ));
+        }
+
+        let old_team = Some(table.of_folder(&folder))
+            .filter(|team| !team.is_none())
+            .map(|team| team.name.clone());
+        let title = title
+            .map(str::to_owned)
+            .or_else(|| Some(folder.file_name()?.to_string_lossy().into_owned()));
+        let name = self.new_team.clone().or_else(|| label_of(&title?)).ok_or_else(|| {
+            CliError::usage("the team needs a name on this computer", "add --new-team NAME.")
+        })?;
+        // An earlier run may have been interrupted before it joined.
+        let unfinished = table
+            .named(&name)
+            .filter(|team| !team.is_first() && !has_team(&table.home_of(team)))
+            .cloned();
+        let row = match unfinished {
+            Some(row) => row,
+            None => table.add(name.clone()).map_err(|why| {
+                CliError::usage(
+                    format!("cannot add the team {name}, because {why}"),
+                    "choose a name with --new-team.",
+                )
+            })?,
+        };
+        table.assign(&folder, Some(&row)).map_err(refusal)?;
+        let row = table.named(&name).cloned().unwrap_or(row);
+        let team = ChosenTeam { table, row };
+        Ok(FurtherTeamPlan {
+            context: context.with_team(Some(team.clone())),
+            team,
+            old_table,
+            folder,
+            old_team,
+        })
+    }
+}
+
+impl FurtherTeamPlan {
+    /// Says which team the person is in already, and returns the plan's first step.
+    pub(crate) fn introduce(&self, verb: &str) -> String {
+        if let Some(old) = self.old_team.as_ref().filter(|old| **old != self.team.row.name) {
+            self.context.print_note(&format!("You are already in the team {old}."));
+        }
+        format!(
+            "Also {verb} the team {}, for the agents in {}",
+            self.team.row.name,
+            display_folder(&self.folder)
+        )
+    }
+
+    /// Lists the team in the table.
+    pub(crate) fn register(&self) -> Result<(), CliError> {
+        self.team.table.replace(self.old_table.as_ref()).map_err(table_error)?;
+        let home = self.team.home();
+        let homes = files::folder_of(&home);
+        Ok(files::create_private_folders(homes).with_path("create", homes)?)
+    }
+
+    /// Removes the team from the table again.
+    pub(crate) fn unregister(&self) -> Result<(), CliError> {
+        let _ = std::fs::remove_dir(files::folder_of(&self.team.home()));
+        self.team.table.restore(self.old_table.as_ref()).map_err(table_error)
+    }
+
+    /// Creates the home, and takes the steps that get it into its team.
+    pub(crate) async fn apply(
+        &self,
+        enter: impl Future<Output = Result<CliOutput, CliError>>,
+    ) -> Result<CliOutput, CliError> {
+        let home = self.team.home();
+        let is_new = files::is_gone(&home);
+        self.register()?;
+        let outcome = async {
+            if is_new {
+                let settings =
+                    ConfigFile::read(teams::first_home(&home))?.with_only(&COPIED_SETTINGS)?;
+                files::create_private_folders(&home)
+                    .and_then(|()| files::replace(&home.join("config.json"), settings.as_bytes()))
+                    .with_path("write", &home)?;
+            }
+            enter.await
+        };
+        let outcome = outcome.await;
+
+        let name = &self.team.row.name;
+        // After these two errors the new keys may already belong to a member.
+        let may_have_joined = outcome
+            .as_ref()
+            .is_err_and(|fault| matches!(fault.code, Code::RelayUnavailable | Code::InvalidState));
+        if has_team(&home) {
+            if outcome.is_ok() {
+                let folder = display_folder(&self.folder);
+                self.context.print_note(&format!("Agents that you start in {folder} now belong to {name}. Running ones keep their team."));
+            }
+        } else if may_have_joined || !is_new {
+            self.context.print_note(&format!(
+                "The team {name} is not set up yet. Run the same command again, or give up with `messaging teams remove {name}`."
+            ));
+        } else {
+            self.delete_unused_home(&home).await?;
+        }
+        outcome
+    }
+
+    async fn delete_unused_home(&self, home: &Path) -> Result<(), CliError> {
+        let service = DaemonUserService::of(&self.context, None).ok();
+        let service = service.filter(|service| {
+            service.read_installed_file().is_ok_and(|text| text.as_ref() == Some(&service.text))
+        });
+        service.as_ref().map(DaemonUserService::uninstall).transpose()?;
+        control::stop(&self.context).await?;
+        HomeFileInventory::scan(home, &[])
+            .and_then(|files| files.delete_own_files())
+            .with_path("remove", home)?;
+        self.unregister()
+    }
+}
+
+/// Returns the stored table, and a copy to change. A home without one gets a row for its team.
+pub(crate) async fn editable_table(
+    context: &CliContext,
+) -> Result<(Option<TeamTable>, TeamTable), CliError> {
+    if let Some(chosen) = context.team()?.filter(|_| !context.has_named_home()) {
+        return Ok((Some(chosen.table.clone()), chosen.table.clone()));
+    }
+    if context.has_named_home() {
+        return Err(CliError::usage(
+            "agents choose their team by its folder only if no option or variable names messaging's folder",
+            "omit --home, and unset MESSAGING_HOME.",
+        ));
+    }
+    let home = context.home()?;
+    if !has_team(&home) {
+        return Err(CliError::new(Code::NoIdentity, "this device is in no team yet")
+            .with_remedy("run `messaging init` first. Its team gets every folder that you do not give to another."));
+    }
+    Ok((None, TeamTable::with_first(home, default_name(context).await?).map_err(refusal)?))
+}
+
+/// Names a home's team after its own name, or after its key directory.
+pub(crate) async fn default_name(context: &CliContext) -> Result<Label, CliError> {
+    let status = async { fetch_daemon_status(&context.connect().await?).await }.await.ok();
+    let title = status.and_then(|status| match status.team {
+        Some(team) => Some(team.name.as_str().to_owned()),
+        None => Some(host_of(status.relay.url?.as_str())),
+    });
+    title.as_deref().and_then(label_of).map_or_else(|| Ok(Label::parse("first")?), Ok)
+}
+
+/// Returns the host of a relay's URL.
+pub(crate) fn host_of(url: &str) -> String {
+    let origin = origin(url).unwrap_or_default();
+    let address = origin.split_once("://").map_or(&*origin, |(_, address)| address);
+    address.rsplit_once(':').map_or(address, |(host, _)| host).to_owned()
+}
+
+/// Returns the folder that was typed, or else the current repository's main checkout.
+pub(crate) fn choose_folder(typed: Option<&Path>) -> Result<PathBuf, CliError> {
+    let folder =
+        files::real_folder(typed.unwrap_or(&current_folder())).map_err(CliError::path_argument)?;
+    Ok(if typed.is_some() { folder } else { main_checkout_of(&folder) })
+}
+
+pub(crate) fn refusal(why: &'static str) -> CliError {
+    CliError::usage(why, "see `messaging teams`.")
+}
+
+pub(crate) fn label_of(title: &str) -> Option<Label> {
+    Label::parse(&slugify(&title.replace(['\'', '’'], "")))
+        .ok()
+        .filter(|name| name.as_str() != NO_TEAM)
+}
+
+/// Whether a home has joined a team or a key directory, or its settings cannot tell.
+pub(crate) fn has_team(home: &Path) -> bool {
+    let lacks = |file: &ConfigFile<'_>, key| matches!(file.get(&[key]), Ok(None));
+    !ConfigFile::read(home).is_ok_and(|file| lacks(&file, "person") && lacks(&file, "realm"))
+}

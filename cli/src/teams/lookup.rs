@@ -1,0 +1,174 @@
+//! Finds the team that knows an id or a name. It asks only this computer's daemons, and never a key directory.
+//! Spec: §11 "Several teams"
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::time::Duration;
+
+use messaging_core::code::Code;
+use messaging_core::ids::Reference;
+use messaging_core::input;
+use messaging_core::peer_text::one_line;
+use messaging_ipc::call;
+use messaging_ipc::methods::deletion::FindMessages;
+use messaging_ipc::methods::people::ListAgents;
+use messaging_ipc::params::Nothing;
+use messaging_ipc::scalars::{Room, Str};
+
+use super::{others, own_name};
+use crate::args::positional_values;
+use crate::computer::status_report::StatusCommandData;
+use crate::context::CliContext;
+use crate::error::CliError;
+
+/// How long a team's daemon may take. One that hangs must not stop the commands of another.
+pub(crate) const OTHER_DAEMON: Duration = Duration::from_secs(3);
+
+/// How well a team knows an id.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum IdMatch {
+    Unknown,
+    Stored,
+    /// `status` lists it.
+    Listed,
+}
+
+/// Returns the other team that has the id among the arguments.
+///
+/// Errors: several teams have it.
+pub(super) async fn team_of_id(
+    context: &CliContext,
+    args: &[OsString],
+) -> Result<Option<CliContext>, CliError> {
+    let others = others(context);
+    let first = (!others.is_empty()).then(|| positional_values(args).into_iter().next()).flatten();
+    let Some(typed) = first.filter(|typed| typed.may_be_id) else { return Ok(None) };
+    let end = match Reference::parse(input::value(&typed.text)) {
+        Some(Reference::Whole(id)) => id.to_string(),
+        Some(Reference::End(end)) => end,
+        _ => return Ok(None),
+    };
+
+    let mut matches = vec![(match_id(context, &end).await, own_name(context).cloned(), None)];
+    for (name, other) in others {
+        matches.push((match_id(&other, &end).await, Some(name), Some(other)));
+    }
+    let best =
+        matches.iter().map(|(found, ..)| *found).max().filter(|best| *best != IdMatch::Unknown);
+    matches.retain(|(found, ..)| Some(*found) == best);
+    if matches.len() > 1 {
+        let names: Vec<_> =
+            matches.iter().filter_map(|(_, name, _)| Some(name.as_ref()?.as_str())).collect();
+        let why = format!("the teams {} each have an id that ends in {end}", names.join(" and "));
+        return Err(CliError::usage(why, "add --in TEAM, or give more of the id."));
+    }
+    Ok(matches.pop().and_then(|(.., other)| other))
+}
+
+async fn match_id(context: &CliContext, end: &str) -> IdMatch {
+    let find = async {
+        let link = context.connect().await.ok()?;
+        let status = StatusCommandData::with_needs(context, &link).await.ok()?;
+        let awaited = status.awaited.iter().map(|exchange| exchange.id.as_str());
+        if status
+            .needs
+            .iter()
+            .map(|need| need.id.as_str())
+            .chain(awaited)
+            .any(|id| id.ends_with(end))
+        {
+            return Some(IdMatch::Listed);
+        }
+        let found = link
+            .call::<call::MessageFind>(&FindMessages::new(Str::new(end.to_owned()).ok()?))
+            .await;
+        (!found.ok()?.messages.is_empty()).then_some(IdMatch::Stored)
+    };
+    tokio::time::timeout(OTHER_DAEMON, find).await.ok().flatten().unwrap_or(IdMatch::Unknown)
+}
+
+/// Says which other team has the name that a command did not find, or has something waiting if it named nothing.
+pub(super) async fn name_other_team(
+    context: &CliContext,
+    args: &[OsString],
+    fault: CliError,
+) -> CliError {
+    let others = others(context);
+    if others.is_empty() || !matches!(fault.code, Code::NotFound | Code::UnknownAddress) {
+        return fault;
+    }
+    let typed: Vec<_> =
+        positional_values(args).into_iter().filter(|typed| typed.may_be_name).collect();
+    let forms = |text: &str| {
+        let address = input::address(text).to_string();
+        let address = address
+            .split_once('@')
+            .filter(|_| address.contains('/'))
+            .map_or(&*address, |(name, _)| name);
+        let name = address.strip_prefix("me/").unwrap_or(address);
+        [name, name.split('/').next().unwrap_or_default()].map(str::to_owned)
+    };
+    let own_names = list_names(context).await;
+    let unknown: Vec<_> = typed
+        .iter()
+        .flat_map(|typed| forms(&typed.text))
+        .filter(|name| !own_names.contains(name))
+        .collect();
+
+    let mut found = Vec::new();
+    for (team, other) in &others {
+        if typed.is_empty() && has_needs(other).await {
+            return fault.with_remedy(format!(
+                "something waits for you in the team {team}, so add --in {team}."
+            ));
+        }
+        let names = list_names(other).await;
+        found.extend(
+            unknown.iter().find(|name| names.contains(*name)).map(|name| (name, team.as_str())),
+        );
+    }
+    let (Some((name, _)), Some(own)) = (found.first(), own_name(context)) else { return fault };
+    let teams: Vec<_> = found.iter().map(|(_, team)| *team).collect();
+    let why = format!(
+        "\"{}\" is in the team {}, and not in {own}",
+        one_line(name, 80),
+        teams.join(" and ")
+    );
+    CliError { message: why.into(), ..fault }
+        .with_remedy(format!("add --in {}.", teams.join(" or --in ")))
+}
+
+async fn has_needs(context: &CliContext) -> bool {
+    let read = async { StatusCommandData::with_needs(context, &context.connect().await?).await };
+    tokio::time::timeout(OTHER_DAEMON, read)
+        .await
+        .is_ok_and(|read| read.is_ok_and(|status| !status.needs.is_empty()))
+}
+
+/// Lists a team's people, their agents, its channels, and the person's own agents, as they are typed.
+async fn list_names(context: &CliContext) -> BTreeSet<String> {
+    let list = async {
+        let link = context.connect().await.ok()?;
+        let contacts = link.call::<call::ContactsList>(&Nothing {}).await.ok()?;
+        let names = link.fetch_display_names(&contacts).await;
+        let mut known: BTreeSet<_> =
+            contacts.reach.iter().map(|reach| names.typeable_name(&reach.person)).collect();
+        known.extend(contacts.entries.iter().map(|entry| {
+            format!("{}/{}", names.typeable_name(&entry.person), entry.address.session())
+        }));
+        known.extend(contacts.conversations.iter().filter_map(|view| match &view.conversation {
+            Room::Channel(name) => Some(format!("#{name}")),
+            Room::Dm(_) => None,
+        }));
+        let members = link
+            .call::<call::TeamList>(&Nothing {})
+            .await
+            .into_iter()
+            .flat_map(|team| team.members);
+        known.extend(members.map(|member| member.person.to_string()));
+        let agents = link.call::<call::AgentsList>(&ListAgents::ALL).await.ok()?.agents;
+        known.extend(agents.iter().map(|agent| agent.agent.to_string()));
+        Some(known)
+    };
+    tokio::time::timeout(OTHER_DAEMON, list).await.ok().flatten().unwrap_or_default()
+}

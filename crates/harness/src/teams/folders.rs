@@ -1,0 +1,87 @@
+//! Finds the team of a folder.
+//! Spec: §11 "Several teams"
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use messaging_runtime::files;
+use messaging_runtime::home_file::HomeFileError;
+
+use super::{ListedTeam, TeamTable};
+use crate::workspace::GitCheckoutInfo;
+
+impl TeamTable {
+    /// Returns the team of the nearest listed folder. A worktree counts as its repository, unless it is listed itself.
+    #[must_use]
+    pub fn of_folder(&self, folder: &Path) -> &ListedTeam {
+        let folder = files::destination(folder);
+        let listed = self.nearest_listed(&folder);
+        let worktree = linked_worktree(&folder)
+            .filter(|(root, _)| listed.is_none_or(|(_, listed)| !listed.starts_with(root)));
+        let listed = match worktree {
+            Some((root, main)) => self.nearest_listed(&rebase(&folder, &root, &main)),
+            None => listed,
+        };
+        listed.map_or(self.first(), |(team, _)| team)
+    }
+
+    /// Returns the team of a folder that may have been deleted. That of a deleted worktree may be unknown.
+    fn of_past_folder(&self, folder: &Path) -> Option<&ListedTeam> {
+        let folder = files::destination(folder);
+        if folder.is_dir() {
+            return Some(self.of_folder(&folder));
+        }
+        let of_worker = folder.ancestors().find_map(|root| {
+            let main =
+                messaging_worktree::checkout_of(root.parent()?).filter(|main| main.is_dir())?;
+            Some(self.of_folder(&rebase(&folder, root, &main)))
+        });
+        // A repository of the whole home folder, as for dotfiles, says nothing about a project in it.
+        let is_in_project = GitCheckoutInfo::containing(&folder).is_some_and(|checkout| {
+            std::env::home_dir().is_none_or(|user| !user.starts_with(checkout.root))
+        });
+        let is_known = is_in_project || self.nearest_listed(&folder).is_some();
+        of_worker.or_else(|| is_known.then(|| self.of_folder(&folder)))
+    }
+
+    fn nearest_listed(&self, folder: &Path) -> Option<(&ListedTeam, &Path)> {
+        let listed = self.rows().flat_map(|team| team.folders().map(move |listed| (team, listed)));
+        listed
+            .filter(|(_, listed)| folder.starts_with(listed))
+            .max_by_key(|(_, listed)| listed.components().count())
+    }
+
+    /// Returns those of `folders` that belong, or may have belonged, to another team than that of `home`.
+    pub fn foreign_folders<'a>(
+        home: &Path,
+        folders: impl Iterator<Item = &'a Path>,
+    ) -> Result<BTreeSet<PathBuf>, HomeFileError> {
+        let Some((table, own)) = Self::around(home)? else { return Ok(BTreeSet::new()) };
+        let is_foreign = |folder: &&Path| table.of_past_folder(folder) != Some(&own);
+        Ok(folders.filter(is_foreign).map(Path::to_owned).collect())
+    }
+}
+
+/// Returns the main checkout of the repository around a folder, or else that folder.
+#[must_use]
+pub fn main_checkout_of(folder: &Path) -> PathBuf {
+    let is_project =
+        |root: &PathBuf| std::env::home_dir().is_none_or(|user| !user.starts_with(root));
+    let main = linked_worktree(folder).map(|(_, main)| main);
+    let root = main.or_else(|| Some(GitCheckoutInfo::containing(folder)?.root));
+    root.filter(is_project).unwrap_or_else(|| folder.to_owned())
+}
+
+/// Returns the root of the linked worktree around a folder, and its main checkout. It looks past a submodule.
+fn linked_worktree(folder: &Path) -> Option<(PathBuf, PathBuf)> {
+    let checkouts = std::iter::successors(GitCheckoutInfo::containing(folder), |inner| {
+        GitCheckoutInfo::containing(inner.root.parent()?)
+    });
+    checkouts
+        .into_iter()
+        .find_map(|checkout| Some((checkout.root.clone(), checkout.main_checkout()?)))
+}
+
+fn rebase(folder: &Path, from: &Path, to: &Path) -> PathBuf {
+    to.join(folder.strip_prefix(from).unwrap_or(Path::new("")))
+}

@@ -98,12 +98,20 @@ pub(crate) fn positional_values(args: &[OsString]) -> Vec<PositionalValue> {
         (command, matches) = (inner, inner_matches);
     }
 
-    let takes_task = ["check", "diff", "discard", "log", "merge", "pr", "stop", "wait"]
-        .contains(&command.get_name());
+    let name = command.get_name();
+    let starts_with_id = ["check", "diff", "discard", "log", "merge", "pr", "stop", "wait"]
+        .contains(&name)
+        || (name == "reply"
+            && command
+                .get_positionals()
+                .filter(|arg| matches.contains_id(arg.get_id().as_str()))
+                .count()
+                > 1);
     let values_of = |arg: &clap::Arg| {
         let label =
             arg.get_value_names().into_iter().flatten().next().map_or("", |name| name.as_str());
-        let may_be_id = takes_task || label.split('|').any(|part| matches!(part, "ID" | "TASK"));
+        let may_be_id =
+            starts_with_id || label.split('|').any(|part| matches!(part, "ID" | "TASK"));
         let may_be_name = !["TEXT", "QUESTION", "NOTE", "PROMPT", "REASON"]
             .iter()
             .any(|word| label.starts_with(word));

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
-use messaging_harness::teams::{ListedTeam, TeamSeeker, TeamTable, first_home};
+use messaging_harness::teams::{ListedTeam, TeamSeeker, TeamTable, first_home, further_homes};
 use messaging_runtime::home_file::HomeFileError;
 
 use crate::context::CliContext;
@@ -117,6 +117,14 @@ pub(crate) fn inside(
         context.with_team(Some(ChosenTeam { table: table.clone(), row: row.clone() }))
     };
     Ok(further.map(|row| (row.clone(), context_of(row))).collect())
+}
+
+/// Lists the homes of the teams that the person has removed.
+pub(crate) fn removed_homes(first_home: &Path) -> Vec<PathBuf> {
+    let mut homes = further_homes(first_home);
+    homes.retain(|home| further::has_team(home) || home.join("archive").is_dir());
+    homes.retain(|home| TeamTable::around(home).is_err());
+    homes
 }
 
 /// Makes each command in a text, or a bare command, act in a team from any folder.

@@ -325,6 +325,10 @@ impl SetupArgs {
             flag.clone().or(variable).and_then(|path| std::path::absolute(path).ok())
         };
         let home = resolve_path_option(&context.globals.home, &context.environment.home);
+        // A harness that names the default home would not choose a team by its folder.
+        let default_home = context.environment.user.as_ref().map(|user| user.join(".messaging"));
+        let has_variable = context.environment.home.is_some() || context.environment.run.is_some();
+        let home = home.filter(|home| has_variable || Some(home) != default_home.as_ref());
         let run_dir = resolve_path_option(&context.globals.run, &context.environment.run);
         // As everywhere, an option takes precedence over an environment variable.
         let (option, path) = match (home, run_dir) {

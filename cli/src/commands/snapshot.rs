@@ -51,6 +51,12 @@ pub(crate) struct SnapshotArgs {
 impl SnapshotArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let Some(destination) = self.to else {
+            for (_, further) in crate::teams::inside(context, &context.home()?)? {
+                // A stopped daemon holds none.
+                if let Ok(link) = further.connect().await {
+                    release_snapshot(&link).await?;
+                }
+            }
             let link = context.connect().await?;
             return release_snapshot(&link).await;
         };
@@ -142,6 +148,11 @@ async fn back_up(
     let (mut further, mut further_text) = (Vec::new(), String::new());
     for (team, context) in crate::teams::inside(context, &home)? {
         let name = &team.name;
+        if !context.home()?.join("identity.json").exists()
+            && !context.home()?.join("archive").exists()
+        {
+            continue;
+        }
         let inner = Path::new(teams::FOLDER).join(team.number.to_string());
         let output = Box::pin(back_up(&context, &temp_folder.path.join(&inner), with_keys)).await;
         let mut output = output.map_err(|fault| CliError {

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::teams::further::{choose_folder, editable_table, refusal};
+use crate::teams::further::{check_harnesses_use_table, choose_folder, editable_table, refusal};
 use crate::teams::{find_named, table_error};
 use crate::terminal::render::CliOutput;
 use crate::terminal::render::path::display_folder;
@@ -136,6 +136,7 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
 impl TeamsAssignArgs {
     async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let (old, mut table) = editable_table(context).await?;
+        check_harnesses_use_table(context)?;
         let is_team = self.team.as_str() != NO_TEAM;
         let team = is_team.then(|| find_named(Some(&table), &self.team).cloned()).transpose()?;
         let folder = choose_folder(self.folder.as_deref())?;

@@ -33,14 +33,19 @@ pub(crate) struct UninstallArgs {
 impl UninstallArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let home = context.home()?;
-        let further = teams::inside(context, &home)?;
+        let listed = teams::inside(context, &home)?;
+        let mut further: Vec<_> =
+            listed.into_iter().map(|(team, context)| (team.name.to_string(), context)).collect();
+        for removed in teams::removed_homes(&home) {
+            further.push(("a removed team".to_owned(), context.with_home(removed)));
+        }
         let first = UninstallPlan::plan(context, self.purge).await?;
         let mut steps = first.steps.clone();
         let mut plans = Vec::new();
-        for (team, context) in &further {
+        for (name, context) in &further {
             let plan = UninstallPlan::plan(context, self.purge).await?;
-            steps.extend(plan.steps.iter().map(|step| format!("{}: {step}", team.name)));
-            plans.push((&team.name, plan));
+            steps.extend(plan.steps.iter().map(|step| format!("{name}: {step}")));
+            plans.push((name, plan));
         }
         if steps.is_empty() {
             return Ok(CliOutput::new(

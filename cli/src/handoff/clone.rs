@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use messaging_actions::workers::{current_folder, run_blocking};
 use messaging_core::code::Code;
 use messaging_core::peer_text::one_line;
+use messaging_harness::teams::TeamTable;
 use messaging_ipc::call;
 use messaging_ipc::methods::people::ListAgents;
 use messaging_transcripts::TranscriptCatalog;
@@ -33,7 +34,11 @@ pub(crate) async fn find(
     let has_history = |clone: &Repository| {
         commits.clone().any(|id| is_object_id(id) && clone.resolve(id).is_ok())
     };
-    let current = checkout_of(&registry, &current_folder());
+    // The agent that continues the work will belong to its clone's team.
+    let home = context.home()?;
+    let is_own =
+        |root: &PathBuf| TeamTable::is_foreign(&home, root).is_ok_and(|is_foreign| !is_foreign);
+    let current = checkout_of(&registry, &current_folder()).filter(is_own);
     let current = current.and_then(|root| Repository::containing(&root).ok());
     if current.as_ref().is_some_and(has_history) {
         return Ok(current);
@@ -43,7 +48,8 @@ pub(crate) async fn find(
     let agents_folders =
         agents.iter().filter_map(|agent| Some(Path::new(agent.folder.as_ref()?.as_untrusted())));
     let folders = catalog.folders().chain(agents_folders);
-    let roots: BTreeSet<_> = folders.filter_map(|folder| checkout_of(&registry, folder)).collect();
+    let roots: BTreeSet<_> =
+        folders.filter_map(|folder| checkout_of(&registry, folder)).filter(is_own).collect();
     let opened = roots.iter().filter_map(|root| Repository::containing(root).ok());
     let mut clones: Vec<_> = opened.filter(has_history).collect();
     // The worktrees of one clone are one choice, and its main checkout comes first.
@@ -62,7 +68,10 @@ pub(crate) async fn find(
                     Code::NotFound,
                     format!("no clone of the repository \"{name}\" was found"),
                 )
-                .with_remedy("clone it, and run `messaging continue` in its folder.")
+                .with_remedy(match crate::teams::own_name(context) {
+                    Some(team) => format!("clone it. In its folder, run `messaging teams assign {team}` and `messaging continue`."),
+                    None => "clone it, and run `messaging continue` in its folder.".to_owned(),
+                })
             }),
         1 => Ok(clones.pop()),
         _ if prompt::can_ask() && !context.globals.yes => {

@@ -7,6 +7,9 @@ use messaging_actions::workers::current_folder;
 use messaging_core::code::Code;
 use messaging_core::ids::Label;
 use messaging_core::url::origin;
+use messaging_harness::settings::SetupScope;
+use messaging_harness::setup::InstalledHarnessSetup;
+use messaging_harness::table::Harness;
 use messaging_harness::teams::{self, NO_TEAM, TeamTable, main_checkout_of};
 use messaging_runtime::files::{self, IoResultExt as _};
 
@@ -14,6 +17,7 @@ use super::{ChosenTeam, table_error};
 use crate::computer::config_file::ConfigFile;
 use crate::computer::control;
 use crate::computer::control::service::DaemonUserService;
+use crate::computer::harness_setup::{home_of_setup, user_settings_dirs};
 use crate::computer::home::inventory::HomeFileInventory;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -59,6 +63,7 @@ impl FurtherTeamArgs {
         title: Option<&str>,
     ) -> Result<FurtherTeamPlan, CliError> {
         let (old_table, mut table) = editable_table(context).await?;
+        check_harnesses_use_table(context)?;
         let folder = choose_folder(self.folder.as_deref())?;
         if context
             .environment
@@ -160,10 +165,11 @@ impl FurtherTeamPlan {
         let outcome = outcome.await;
 
         let name = &self.team.row.name;
-        // After these two errors the new keys may already belong to a member.
-        let may_have_joined = outcome
-            .as_ref()
-            .is_err_and(|fault| matches!(fault.code, Code::RelayUnavailable | Code::InvalidState));
+        // After these errors the new keys may already belong to a member.
+        let may_have_joined = outcome.as_ref().is_err_and(|fault| {
+            matches!(fault.code, Code::RelayUnavailable | Code::InvalidState)
+                || (fault.is_daemon_unavailable() && fault.source.is_some())
+        });
         if has_team(&home) {
             if outcome.is_ok() {
                 let folder = display_folder(&self.folder);
@@ -180,16 +186,21 @@ impl FurtherTeamPlan {
     }
 
     async fn delete_unused_home(&self, home: &Path) -> Result<(), CliError> {
+        control::stop(&self.context).await?;
+        // The daemon may have joined before it stopped.
+        if has_team(home) {
+            return Ok(());
+        }
         let service = DaemonUserService::of(&self.context, None).ok();
         let service = service.filter(|service| {
             service.read_installed_file().is_ok_and(|text| text.as_ref() == Some(&service.text))
         });
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
-        control::stop(&self.context).await?;
         HomeFileInventory::scan(home, &[])
             .and_then(|files| files.delete_own_files())
             .with_path("remove", home)?;
-        self.unregister()
+        // A further home without a table would stop every command.
+        if files::is_gone(home) { self.unregister() } else { Ok(()) }
     }
 }
 
@@ -212,6 +223,29 @@ pub(crate) async fn editable_table(
             .with_remedy("run `messaging init` first. Its team gets every folder that you do not give to another."));
     }
     Ok((None, TeamTable::with_first(home, default_name(context).await?).map_err(refusal)?))
+}
+
+/// Errors: a harness names the first home, so that all its agents would join the first team.
+pub(crate) fn check_harnesses_use_table(context: &CliContext) -> Result<(), CliError> {
+    let (places, home) = (user_settings_dirs(context)?, context.setup_home()?);
+    let names_home = |harness: &&Harness| {
+        InstalledHarnessSetup::read(**harness, &SetupScope::User, &places)
+            .ok()
+            .flatten()
+            .is_some_and(|setup| {
+                setup.server.iter().any(|word| word == "--home")
+                    && home_of_setup(&setup, &places) == home
+            })
+    };
+    let Some(harness) = Harness::EVERY.iter().find(names_home) else { return Ok(()) };
+    let why = format!(
+        "{} is set up with --home, so all its agents would join your first team",
+        harness.title()
+    );
+    Err(CliError::new(Code::InvalidState, why).with_remedy(format!(
+        "run `messaging setup {} --add`, and then this again.",
+        harness.name()
+    )))
 }
 
 /// Names a home's team after its own name, or after its key directory.

@@ -20,6 +20,7 @@ use crate::args::positional_values;
 use crate::computer::status_report::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::mail::{last_chat, last_read};
 
 /// How long a team's daemon may take. One that hangs must not stop the commands of another.
 pub(crate) const OTHER_DAEMON: Duration = Duration::from_secs(3);
@@ -63,6 +64,31 @@ pub(super) async fn team_of_id(
         return Err(CliError::usage(why, "add --in TEAM, or give more of the id."));
     }
     Ok(matches.pop().and_then(|(.., other)| other))
+}
+
+/// Errors: a `reply` without an id would not answer what the person has just read, because that was in another team.
+pub(super) fn check_last_read(context: &CliContext, args: &[OsString]) -> Result<(), CliError> {
+    let read_at = |context: &CliContext| {
+        let home = context.home().ok()?;
+        [last_read::FILE, last_chat::FILE]
+            .iter()
+            .filter_map(|name| home.join(name).metadata().ok()?.modified().ok())
+            .max()
+    };
+    let latest = others(context).into_iter().map(|(name, other)| (read_at(&other), name)).max();
+    match (latest, own_name(context)) {
+        (Some((at, name)), Some(own))
+            if at > read_at(context) && positional_values(args).len() < 2 =>
+        {
+            Err(CliError::usage(
+                format!(
+                    "you last read a message in the team {name}, but this folder belongs to {own}"
+                ),
+                format!("add --in {name} or --in {own}."),
+            ))
+        }
+        _ => Ok(()),
+    }
 }
 
 async fn match_id(context: &CliContext, end: &str) -> IdMatch {

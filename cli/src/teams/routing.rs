@@ -99,6 +99,9 @@ pub(crate) async fn run(
     if !WITHOUT_TEAM.contains(&path) && !path.starts_with("teams") {
         require_team(context)?;
     }
+    if path == "reply" {
+        lookup::check_last_read(context, args)?;
+    }
     if REPEATED.contains(&path) && !others(context).is_empty() {
         return run_in_each(context, args, siblings).await;
     }

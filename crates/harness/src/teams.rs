@@ -137,8 +137,7 @@ impl TeamTable {
         if let Some(TeamsFile { teams }) = home_file::read(first_home, FILE)? {
             return Ok(Some(Self { first_home: first_home.to_owned(), rows: teams }));
         }
-        let mut homes = std::fs::read_dir(first_home.join(FOLDER)).into_iter().flatten().flatten();
-        if homes.any(|entry| number_of(&entry.path()).is_some()) {
+        if !further_homes(first_home).is_empty() {
             let path = first_home.join(FILE);
             return Err(HomeFileError(format!("cannot use {}: it is missing", path.display())));
         }
@@ -219,7 +218,7 @@ impl TeamTable {
         Place::home(&self.home_of(team))
     }
 
-    /// Adds a team whose home does not exist yet.
+    /// Adds a team whose home does not exist yet. A removed team's stays, so that its running agents reach no other team.
     pub fn add(&mut self, name: Label) -> Result<ListedTeam, &'static str> {
         let unused = |number| ListedTeam { name: name.clone(), number, folders: BTreeSet::new() };
         let team = (2..=u8::MAX).map(unused).find(|new| {
@@ -266,6 +265,13 @@ impl TeamTable {
         self.rows = rows.try_into()?;
         Ok(())
     }
+}
+
+/// Lists the folders in a first home that are or were a further team's.
+#[must_use]
+pub fn further_homes(first_home: &Path) -> Vec<PathBuf> {
+    let entries = std::fs::read_dir(first_home.join(FOLDER)).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path()).filter(|home| number_of(home).is_some()).collect()
 }
 
 /// Returns the home that contains a further one, and any other home as it is. Agents are kept out of all of it.

@@ -1,8 +1,8 @@
 //! Reads the keyboard, and restores the terminal after a return, a panic or a signal.
 
 use std::io::{self, IsTerminal as _, stdout};
-use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 use messaging_runtime::stop::{JobControl, TerminationSignals};
@@ -86,18 +86,9 @@ impl KeyboardReader {
         }
         restore_on_panic();
         enter_mode(mode)?;
-        std::thread::spawn(move || {
-            let read = || {
-                if MARKS_PASTES {
-                    event::read().map(|event| vec![event])
-                } else {
-                    crate::paste::read()
-                }
-            };
-            std::iter::from_fn(|| read().ok())
-                .flatten()
-                .try_for_each(|event| send.blocking_send(event))
-        });
+        if listener().replace(send).is_none() {
+            std::thread::spawn(forward_keys);
+        }
         Ok(keyboard)
     }
 
@@ -138,6 +129,25 @@ impl Drop for KeyboardReader {
     fn drop(&mut self) {
         restore_terminal();
     }
+}
+
+/// Returns where the keys go. One thread serves every reader, because an earlier one's would take the next key.
+fn listener() -> MutexGuard<'static, Option<mpsc::Sender<Event>>> {
+    static LISTENER: Mutex<Option<mpsc::Sender<Event>>> = Mutex::new(None);
+    LISTENER.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn forward_keys() {
+    let read =
+        || if MARKS_PASTES { event::read().map(|event| vec![event]) } else { crate::paste::read() };
+    for event in std::iter::from_fn(|| read().ok()).flatten() {
+        let send = listener().clone();
+        let is_sent = send.is_some_and(|send| send.blocking_send(event).is_ok());
+        if !is_sent && listener().take_if(|send| send.is_closed()).is_some() {
+            return;
+        }
+    }
+    *listener() = None;
 }
 
 /// Sets the terminal up for a mode.

@@ -42,6 +42,7 @@ use messaging_core::ids::{ChannelName, ClientKind, GroupName, SessionName, Ulid}
 use messaging_core::peer_text::one_line;
 use messaging_harness::session_file;
 use messaging_harness::table::Harness;
+use messaging_harness::teams::TeamTable;
 pub use messaging_harness::transcript::log::path as log_path;
 use messaging_ipc::methods::worker::{PROMPT_BYTES, Spawn, Spawned};
 use messaging_ipc::scalars::{List, Printable, SessionKey, Str};
@@ -395,6 +396,13 @@ fn build_launch_plan(
     let invalid_request_error = |words: &str| WorkerError::new(Code::InvalidRequest, words);
     let cwd = files::real_folder(&request.cwd)
         .map_err(|error| WorkerError::new(Code::NotFound, error.to_string()))?;
+    let is_foreign = place.home_folder().map(|home| TeamTable::is_foreign(home, &cwd)).transpose();
+    if is_foreign.map_err(|error| WorkerError::new(Code::InvalidState, error.0))? == Some(true) {
+        return Err(WorkerError::new(
+            Code::Forbidden,
+            "a worker cannot start in a folder outside its team's",
+        ));
+    }
     let (program, prompt, harness) = match &request.job {
         WorkerJob::Command(argv) => (argv.first().cloned().unwrap_or_default(), None, None),
         WorkerJob::Harness { preset, prompt, .. } => {

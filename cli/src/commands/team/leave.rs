@@ -46,7 +46,7 @@ impl TeamLeaveArgs {
             (&mut output.note, context.team()?.filter(|chosen| !chosen.row.is_first()))
         {
             *note += &format!(
-                " To take the team off this computer, run `messaging teams remove {}`.",
+                " To stop its daemon too, run `messaging teams remove {}`.",
                 chosen.row.name
             );
         }

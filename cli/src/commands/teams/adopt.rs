@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_harness::setup::SettingsBackup;
-use messaging_harness::teams::first_home;
+use messaging_harness::teams::{TeamTable, first_home};
 use messaging_runtime::files::{self, IoResultExt as _};
 use messaging_runtime::program::quoted;
 use messaging_web::WebSettings;
@@ -26,11 +26,12 @@ use crate::terminal::render::path::display_path;
 
 /// Make a folder that you have used with --home a further team
 ///
-/// It moves into messaging's folder with its keys and mail, so you do not join again.
+/// It moves into messaging's folder with its keys and mail, so you do not join again. That also brings back a team
+/// that you have removed.
 ///
 /// Examples:
 ///   messaging teams adopt ~/.messaging-client --folder ~/client
-///   messaging teams adopt ~/.messaging/archive/1 --new-team old
+///   messaging teams adopt ~/.messaging/teams/2 --new-team globex
 ///
 /// See also: messaging teams, messaging teams remove
 #[derive(Debug, clap::Args)]
@@ -91,6 +92,10 @@ impl TeamsAdoptArgs {
             ));
         }
         drop(lock);
+        if first_home(&source) != source {
+            // Agents from before the team's removal still look there, so no other team may get that folder.
+            files::create_private_folder(&source).with_path("create", &source)?;
+        }
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
         startup.apply(&further.context).await?;
 
@@ -107,7 +112,8 @@ fn check_movable(old: &CliContext, source: &Path, own_first: &Path) -> Result<()
             .with_remedy(remedy))
     };
     let command = format!("messaging --home {}", quoted(&source.to_string_lossy()));
-    if first_home(source) == own_first {
+    let is_listed = matches!(TeamTable::around(source), Ok(Some(_)));
+    if source == own_first || is_listed {
         return refuse("is one of your teams already".into(), "see `messaging teams`.".into());
     }
     if !source.join("identity.json").is_file() || !has_team(source) {

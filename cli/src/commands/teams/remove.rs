@@ -2,11 +2,9 @@
 //! Spec: §11 "Several teams"
 
 use messaging_core::ids::Label;
-use messaging_harness::teams::first_home;
-use messaging_runtime::files;
 use serde_json::json;
 
-use crate::computer::home::team_archive::{move_error, move_to_archive};
+use crate::computer::control;
 use crate::computer::uninstall::UninstallPlan;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -16,9 +14,9 @@ use crate::terminal::prompt::plan;
 use crate::terminal::render::CliOutput;
 use crate::terminal::render::path::display_path;
 
-/// Take a further team off this computer, and archive its keys and mail
+/// Stop using a further team on this computer
 ///
-/// Its folders then belong to no team. The device stays in that team's roster, unless you run `messaging team leave` first.
+/// Its keys and mail are kept, and its folders then belong to no team. The device stays in that team's roster, unless you run `messaging team leave` first.
 ///
 /// Examples:
 ///   messaging --in globex team leave
@@ -52,7 +50,7 @@ impl TeamsRemoveArgs {
 
         let uninstall = UninstallPlan::plan(&team_context, false).await?;
         let mut steps = uninstall.steps.clone();
-        steps.push(format!("Archive the keys and messages of {}", row.name));
+        steps.push(format!("Stop using the team {}, and keep its keys and messages", row.name));
         steps.extend(
             row.folders().map(|folder| format!("Leave {} to no team", display_path(folder))),
         );
@@ -62,14 +60,14 @@ impl TeamsRemoveArgs {
 
         let mut text = uninstall.apply().await?.kept_work;
         table.replace(old.as_ref()).map_err(table_error)?;
-        let archive = (!files::is_gone(&home)).then(|| move_to_archive(first_home(&home), &home));
-        let archive = archive.transpose().map_err(move_error)?;
-        text += &format!("Removed the team {}.\n", row.name);
-        text.extend(
-            archive
-                .iter()
-                .map(|folder| format!("Its keys and messages are in {}.\n", display_path(folder))),
+        // Until the table had changed, any agent could start the daemon again.
+        control::stop(&team_context).await?;
+        text += &format!(
+            "Removed the team {}. Its keys and messages are kept in {}.
+",
+            row.name,
+            display_path(&home)
         );
-        Ok(CliOutput::new(json!({"done": true, "archive": archive}), context.screen.wrap(&text)))
+        Ok(CliOutput::new(json!({"done": true, "home": home}), context.screen.wrap(&text)))
     }
 }

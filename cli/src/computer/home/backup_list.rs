@@ -2,7 +2,7 @@
 //! Spec: §8.2 "Backups"
 
 use std::io;
-use std::path::{MAIN_SEPARATOR, Path};
+use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use messaging_daemon_engine::LAYOUT;
 use messaging_harness::teams;
@@ -34,12 +34,10 @@ fn rule(names: &[&str]) -> Option<BackupRule> {
         _ if is_temporary => BackupRule::Never,
         // The daemon's own snapshot has these.
         ["messaging.db" | "config.json" | "manifest.json"] => BackupRule::Never,
-        // Each further team's daemon takes a snapshot of its own.
-        [teams::FOLDER, ..] => BackupRule::Never,
         // Each backup has its own.
         [".gitignore"] => BackupRule::Never,
-        ["archive", _, "messaging.db" | "config.json"] => BackupRule::Always,
-        ["archive", _, rest @ ..] => rule(rest)?,
+        ["archive" | teams::FOLDER, _, "messaging.db" | "config.json"] => BackupRule::Always,
+        ["archive" | teams::FOLDER, _, rest @ ..] => rule(rest)?,
         ["drafts.json" | teams::FILE | crate::why::authors::FILE]
         | ["chat-files" | "files", _]
         | ["tau", "tau.db" | "settings.json"] => BackupRule::Always,
@@ -92,8 +90,14 @@ impl BackupList {
             path.strip_prefix(&home).unwrap_or(path).to_string_lossy().replace(MAIN_SEPARATOR, "/")
         };
 
+        // Each further team's daemon takes a snapshot of its own. A removed team is copied like an archive.
+        let removed = crate::teams::removed_homes(&home);
+        let mut listed = teams::further_homes(&home);
+        listed.retain(|further| !removed.contains(further));
+        let is_own = |path: &&PathBuf| !listed.iter().any(|further| path.starts_with(further));
+
         let mut list = Self::default();
-        for name in inventory.files.iter().map(|path| name_of(path)) {
+        for name in inventory.files.iter().filter(is_own).map(|path| name_of(path)) {
             match rule(&name.split('/').collect::<Vec<_>>()) {
                 Some(BackupRule::Always) => list.included.push(name),
                 Some(BackupRule::WithKeys) if with_keys => list.included.push(name),
@@ -101,7 +105,7 @@ impl BackupList {
                 None => list.unknown.push(name),
             }
         }
-        for path in &inventory.others {
+        for path in inventory.others.iter().filter(is_own) {
             match name_of(path) {
                 // The person writes the note for their tau contacts.
                 name if name.starts_with("tau/")
@@ -112,7 +116,6 @@ impl BackupList {
                     list.included.push(name)
                 }
                 name if name == "config.json" => {}
-                _ if path.ancestors().any(|above| teams::first_home(above) != above) => {}
                 name => list.unknown.push(name),
             }
         }

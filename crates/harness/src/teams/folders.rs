@@ -51,6 +51,11 @@ impl TeamTable {
             .max_by_key(|(_, listed)| listed.components().count())
     }
 
+    /// Whether a folder belongs to another team than that of `home`, or to none.
+    pub fn is_foreign(home: &Path, folder: &Path) -> Result<bool, HomeFileError> {
+        Ok(Self::around(home)?.is_some_and(|(table, own)| *table.of_folder(folder) != own))
+    }
+
     /// Returns those of `folders` that belong, or may have belonged, to another team than that of `home`.
     pub fn foreign_folders<'a>(
         home: &Path,

@@ -86,6 +86,8 @@ def test_an_agents_shell_keeps_its_team_and_cannot_change_the_table(lab, kind):
 
 def test_why_finds_only_the_conversations_of_its_team(lab):
     agent = set_up(lab, ClaudeCode, "work", "client")
+    lab.alice.cli("--home", lab.alice.home / ".messaging", "setup", "claude-code", "--add", "--yes")
+    assert "--home" not in agent.settings.read_text()
     client, _ = join_globex(lab)
     process = agent.headless("CLIENT-REASON", "--allowedTools", "Write", cwd=client.work)
     agent.model.next(60).call(*agent.write(client.work / "price.py", "price = fetch_without_cache(item)\n")).say("Done.")
@@ -117,7 +119,10 @@ def test_the_person_sees_and_answers_every_team_from_any_folder(lab):
     terminal.keys("q")
 
     assert until(lambda: '"carol" is in the team globex' in lab.alice.run("send", "carol", "Hello.").stderr)
+    assert "outside its team" in lab.alice.run("spawn", "--cwd", client.work, "--", "true").stderr
     assert "name one of lab, globex" in lab.alice.run("--in", "glob", "status").stderr
+    assert terminal.shows("ended") and terminal.run(f"messaging read {need['id']}")[0] == 0
+    assert "add --in globex or --in lab" in lab.alice.run("reply", "It is back.").stderr
     lab.alice.cli("reply", need["id"][-4:], "It is back.")
     assert until(lambda: other_bob.got("It is back."))
 
@@ -174,10 +179,14 @@ def test_a_team_is_joined_backed_up_left_and_removed(lab):
 
     assert until(lambda: client.run("team", "leave", "--yes").returncode == 0)
     assert lab.alice.run("teams", "remove", "lab", "--yes").returncode
-    archive = lab.alice.cli("teams", "remove", "globex", "--yes")["archive"]
+    removed = lab.alice.cli("teams", "remove", "globex", "--yes")["home"]
     assert "belongs to no team" in client.run("send", "bob/cli", "Leaked.").stderr
     assert lab.alice.cli("teams")["noTeam"] == [str(client.work)] and "otherTeams" not in lab.alice.cli("status")
-    assert lab.alice.run("--home", archive, "daemon", "start").returncode == 0
+    saved = lab.alice.cli("snapshot", "--to", lab.dir / "second", "--with-keys")
+    assert "teams/2/identity.json" in [file["name"] for file in saved["files"]] and saved["unknown"] == []
+    assert lab.alice.run("--home", removed, "daemon", "start").returncode == 0
+    lab.alice.cli("uninstall", "--purge", "--yes")
+    assert not (lab.alice.home / ".messaging").exists()
 
 
 def test_a_second_home_is_adopted_and_each_hosted_relay_has_a_port(lab):

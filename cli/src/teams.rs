@@ -57,7 +57,7 @@ impl ChosenTeam {
 
 pub(crate) fn table_error(HomeFileError(why): HomeFileError) -> CliError {
     CliError::new(Code::InvalidState, why)
-        .with_remedy("repair that file, or restore it from a backup. No team is used until then.")
+        .with_remedy("correct or restore that file. `messaging help teams` shows what it holds.")
 }
 
 pub(crate) fn find_named<'t>(

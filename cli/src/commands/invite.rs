@@ -73,7 +73,7 @@ impl InviteArgs {
         let options = || InitTeamOptions {
             team_name: team_name.clone(),
             person: self.person.clone(),
-            label: self.label.clone(),
+            label: self.label.clone().or_else(|| further.as_ref()?.first_label()),
             ..InitTeamOptions::default()
         };
         let (hosting_plan, init_plan) =

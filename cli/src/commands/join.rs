@@ -79,7 +79,7 @@ impl JoinArgs {
         let options = InitTeamOptions {
             invite,
             may_rejoin: true,
-            label: self.label,
+            label: self.label.or_else(|| further.as_ref()?.first_label()),
             ..InitTeamOptions::default()
         };
         let output =

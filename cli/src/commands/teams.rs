@@ -26,6 +26,11 @@ use crate::terminal::render::{OutputTable, TableCell};
 ///
 /// To get into a further team, run `messaging join -` in its project's folder.
 ///
+/// The table is ~/.messaging/teams.json. In it, home 1 is that folder itself, and home 2 is teams/2 in it:
+///
+///   {"teams": [{"name": "acme", "home": 1},
+///     {"name": "globex", "home": 2, "folders": ["/home/ada/client"]}]}
+///
 /// Examples:
 ///   messaging teams
 ///   messaging teams assign globex ~/client-docs

@@ -118,13 +118,27 @@ impl FurtherTeamArgs {
 }
 
 impl FurtherTeamPlan {
+    /// Returns the label that this computer has in the first team.
+    pub(crate) fn first_label(&self) -> Option<Label> {
+        let first_home = self.team.table.home_of(self.team.table.first());
+        Label::parse(ConfigFile::read(&first_home).ok()?.get(&["label"]).ok()??.as_str()?).ok()
+    }
+
     /// Says which team the person is in already, and returns the plan's first step.
     pub(crate) fn introduce(&self, verb: &str) -> String {
         if let Some(old) = self.old_team.as_ref().filter(|old| **old != self.team.row.name) {
             self.context.print_note(&format!("You are already in the team {old}."));
         }
+        let mut listed = self.old_table.iter().flat_map(TeamTable::teams);
+        let owner = listed.find(|team| {
+            team.number != self.team.row.number
+                && team.folders().any(|folder| folder == self.folder)
+        });
+        let change = owner
+            .map(|team| format!(", which then no longer belongs to {}", team.name))
+            .unwrap_or_default();
         format!(
-            "Also {verb} the team {}, for the agents in {}",
+            "Also {verb} the team {}, for the agents in {}{change}",
             self.team.row.name,
             display_folder(&self.folder)
         )

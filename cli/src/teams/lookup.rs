@@ -25,6 +25,15 @@ use crate::mail::{last_chat, last_read};
 /// How long a team's daemon may take. One that hangs must not stop the commands of another.
 pub(crate) const OTHER_DAEMON: Duration = Duration::from_secs(3);
 
+/// The codes with which commands report a name that they did not find.
+const MISSING_NAME: [Code; 5] = [
+    Code::InvalidRequest,
+    Code::NoRecipients,
+    Code::NotFound,
+    Code::UnknownAddress,
+    Code::UnknownSession,
+];
+
 /// How well a team knows an id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum IdMatch {
@@ -120,7 +129,7 @@ pub(super) async fn name_other_team(
     fault: CliError,
 ) -> CliError {
     let others = others(context);
-    if others.is_empty() || !matches!(fault.code, Code::NotFound | Code::UnknownAddress) {
+    if others.is_empty() || !MISSING_NAME.contains(&fault.code) {
         return fault;
     }
     let typed: Vec<_> =
@@ -143,7 +152,7 @@ pub(super) async fn name_other_team(
 
     let mut found = Vec::new();
     for (team, other) in &others {
-        if typed.is_empty() && has_needs(other).await {
+        if typed.is_empty() && fault.code == Code::NotFound && has_needs(other).await {
             return fault.with_remedy(format!(
                 "something waits for you in the team {team}, so add --in {team}."
             ));

@@ -86,10 +86,10 @@ impl TryFrom<Vec<ListedTeam>> for TeamRows {
         let names: BTreeSet<_> = rows.iter().map(|row| &row.name).collect();
         let numbers: BTreeSet<_> = rows.iter().map(|row| row.number).collect();
         let folders = || rows.iter().flat_map(|row| &row.folders);
-        if names.len() < rows.len() {
-            Err("another team has that name")
-        } else if rows.iter().any(|row| row.is_none() != (row.name.as_str() == NO_TEAM)) {
+        if rows.iter().any(|row| row.is_none() != (row.name.as_str() == NO_TEAM)) {
             Err("the name none stands for no team")
+        } else if names.len() < rows.len() {
+            Err("another team has that name")
         } else if numbers.len() < rows.len() || !numbers.contains(&1) {
             Err("each team needs a home of its own")
         } else if rows.iter().filter(|row| !row.is_none()).count() > MOST_TEAMS {

@@ -5,7 +5,7 @@ use messaging_actions::needs::{AttentionItemSummary, AttentionKind};
 use messaging_actions::text::{truncate_to_width, width, wrap_with_prefix};
 use messaging_actions::wording::count_with_noun;
 use messaging_core::ids::Label;
-use messaging_ipc::shapes::{DirectoryHealth, RelayState};
+use messaging_ipc::shapes::{Binding, DirectoryHealth, RelayState};
 use messaging_worker::WorkerNextStep;
 
 use crate::computer::status_report::{StatusCommandData, relay_remedy};
@@ -116,6 +116,17 @@ impl StatusCommandData {
             command: format!("messaging {command}"),
         };
         let lines_of = |status: &Result<Self, CliError>| match status {
+            Ok(status)
+                if status
+                    .device
+                    .as_ref()
+                    .is_some_and(|device| device.binding == Binding::Removed) =>
+            {
+                vec![NeedLine {
+                    kind: None,
+                    ..problem("this device is no longer in that team", "status")
+                }]
+            }
             Ok(status) => {
                 let has_problem = !status.problems(screen).render(screen).is_empty();
                 let problem = has_problem.then(|| problem("a problem with this team", "status"));

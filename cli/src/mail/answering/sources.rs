@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use messaging_draft::{DraftQuestion, StorySearch};
+use messaging_harness::teams::TeamTable;
 use messaging_ipc::call;
 use messaging_ipc::methods::people::{AgentView, ListAgents};
 use messaging_transcripts::ChangeStory;
@@ -23,7 +24,11 @@ pub(super) async fn find(
     let agents = context.connect().await?.call::<call::AgentsList>(&ListAgents::ALL).await?.agents;
     let folder_of = |agent: &AgentView| Some(PathBuf::from(agent.folder.as_ref()?.as_untrusted()));
     let folders = catalog.folders().map(Path::to_owned).chain(agents.iter().filter_map(folder_of));
-    let search = StorySearch::begin(&question, folders.chain(std::env::current_dir()));
+    let home = context.home()?;
+    let is_own =
+        |folder: &PathBuf| TeamTable::is_foreign(&home, folder).is_ok_and(|is_foreign| !is_foreign);
+    let search =
+        StorySearch::begin(&question, folders.chain(std::env::current_dir()).filter(is_own));
     if search.lacks_commit {
         context.print_to_stderr(
             "That commit was not found. For a better match, run `git fetch` and `messaging answer` \

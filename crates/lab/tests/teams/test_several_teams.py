@@ -119,6 +119,8 @@ def test_the_person_sees_and_answers_every_team_from_any_folder(lab):
     terminal.keys("q")
 
     assert until(lambda: '"carol" is in the team globex' in lab.alice.run("send", "carol", "Hello.").stderr)
+    for command in (["ask", "carol"], ["ask", "carol/cli"], ["task", "send", "carol/cli"]):
+        assert "is in the team globex" in lab.alice.run(*command, "Hello.").stderr, command
     assert "outside its team" in lab.alice.run("spawn", "--cwd", client.work, "--", "true").stderr
     assert "name one of lab, globex" in lab.alice.run("--in", "glob", "status").stderr
     assert terminal.shows("ended") and terminal.run(f"messaging read {need['id']}")[0] == 0

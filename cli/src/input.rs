@@ -19,7 +19,7 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-use clap::builder::{PathBufValueParser, PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::builder::{PathBufValueParser, TypedValueParser};
 use clap::{Arg, Command};
 use messaging_core::ids::{ChannelName, GroupName, Label, RosterPerson, SessionName, Ulid};
 use messaging_core::input;
@@ -69,16 +69,6 @@ pub(crate) fn name<T: FromStr>(text: &str) -> Result<T, T::Err> {
 pub(crate) fn parse_own_agent(text: &str) -> Result<SessionName, <SessionName as FromStr>::Err> {
     let text = input::address(text);
     text.strip_prefix("me/").unwrap_or(&text).parse()
-}
-
-/// Returns a parser for the name or command of any harness for which `fits` is true.
-pub(crate) fn harness_parser(fits: fn(Harness) -> bool) -> impl TypedValueParser<Value = Harness> {
-    let to_possible_value =
-        |harness: Harness| PossibleValue::new(harness.name()).alias(harness.row().command);
-    PossibleValuesParser::new(
-        Harness::EVERY.iter().copied().filter(|harness| fits(*harness)).map(to_possible_value),
-    )
-    .try_map(|name| Harness::parse(&name).ok_or("unknown harness"))
 }
 
 /// Joins an option whose value is optional to the next word, if that word was meant as its value: `--wait read` becomes

@@ -55,7 +55,7 @@ pub fn main(args: Vec<OsString>, siblings: SiblingProgramsFn) -> ExitCode {
 
     let screen = OutputSettings::detect(&cli.globals, &environment);
     let mut context = CliContext::new(cli.globals, environment, screen);
-    if matches!(cli.command, CliCommand::Hook(_) | CliCommand::Ui(_)) {
+    if matches!(cli.command, CliCommand::Ui(_)) {
         diagnostics::redirect_to_file(context.setup_home().ok().as_deref());
     }
     if let Err(fault) = routing::check(&context, &cli.path) {

@@ -3,10 +3,11 @@
 
 mod earlier_options;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
+use messaging_harness::hook;
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{
     DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileAction,
@@ -15,6 +16,7 @@ use messaging_harness::setup::{
 use messaging_harness::shell::HookShell;
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::why_tool;
+use messaging_runtime::program;
 use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
@@ -48,7 +50,7 @@ use crate::terminal::render::{self, CliOutput};
 #[command(verbatim_doc_comment)]
 pub(crate) struct SetupArgs {
     /// Harness to configure
-    #[arg(value_name = "HARNESS", value_parser = crate::input::harness_parser(|_| true))]
+    #[arg(value_name = "HARNESS", value_parser = Harness::value_parser(|_| true))]
     harness: Harness,
     /// Configure only this project folder (the current folder if none is given); the file can be shared with others
     #[arg(long, value_name = "DIR", num_args = 0..=1, require_equals = true, default_missing_value = ".")]
@@ -357,7 +359,7 @@ impl SetupArgs {
             if installs_hooks || self.allow_shell { program("messaging")? } else { String::new() };
         let hook = installs_hooks.then(|| {
             let mut hook_command =
-                vec![program.clone(), "hook".to_owned(), self.harness.name().to_owned()];
+                vec![hook_program(&program), "hook".to_owned(), self.harness.name().to_owned()];
             hook_command.extend(location_args);
             hook_command.push("--pointers".to_owned());
             let has_ask_hook = self.harness.row().hooks.ask.is_some();
@@ -471,6 +473,23 @@ fn find_program(context: &CliContext, name: &str) -> Result<String, CliError> {
         CliError::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))
             .with_remedy("install it, or put it on PATH.")
     })
+}
+
+/// Returns the small program for hooks, if it is installed beside `messaging` and has this version. A project's settings
+/// name no folder, and must also work for a colleague who has only `messaging`.
+fn hook_program(messaging: &str) -> String {
+    let small = Path::new(messaging).with_file_name(program::file_name(hook::command::PROGRAM));
+    let is_this_version = || {
+        let output = program::command(small.as_os_str()).arg("--version").output();
+        output.is_ok_and(|output| {
+            output.stdout.trim_ascii().ends_with(concat!(" ", env!("CARGO_PKG_VERSION")).as_bytes())
+        })
+    };
+    small
+        .to_str()
+        .filter(|_| small.is_absolute() && is_this_version())
+        .unwrap_or(messaging)
+        .to_owned()
 }
 
 fn render_plan(plan: &HarnessSetupPlan) -> String {

@@ -5,10 +5,11 @@
 //! On any error the hook prints nothing and exits successfully. The debug log has the cause. It acts as the session of the MCP
 //! server that the same harness started ([`crate::session_file`]).
 //!
-//! [`run`] reads the event, and `handle_event` passes it on: to `tool_call` before a tool, or else to `turn_event`, which shows
+//! `run` reads the event, and `handle_event` passes it on: to `tool_call` before a tool, or else to `turn_event`, which shows
 //! `news` and lets `stop` decide whether the turn may end. `window` adds what only the person sees.
 
 mod activity;
+pub mod command;
 pub mod direct;
 mod facts;
 mod folder_move;
@@ -122,7 +123,7 @@ impl SenderPattern {
 }
 
 /// Runs a hook on the process's standard streams. Either returns, or exits the process.
-pub fn run(harness: Harness, daemon: Option<&DaemonLocation>, options: &HookOptions) {
+fn run(harness: Harness, daemon: Option<&DaemonLocation>, options: &HookOptions) {
     let start = Instant::now();
     let streams = Arc::new(HookStreams::default());
     let extra_seconds = Arc::new(AtomicU64::new(0));

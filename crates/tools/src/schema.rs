@@ -197,7 +197,7 @@ pub const TOOLS: [ToolDefinition; 8] = [
     ToolDefinition {
         name: "messaging_task_update",
         title: "Update a task",
-        what: "Reports the state or result of a task that you were asked to do.",
+        what: "Reports the state of a task that you were asked to do, with its result as text.",
         read_only: false,
         destructive: false,
         idempotent: false,
@@ -217,8 +217,10 @@ pub const TOOLS: [ToolDefinition; 8] = [
 ];
 
 /// The arguments whose hint would only repeat their name, their choices or the tool's description.
-const SELF_EXPLANATORY: [&str; 9] =
-    ["action", "ask", "cursor", "id", "limit", "reason", "replyTo", "role", "taskId"];
+const SELF_EXPLANATORY: [&str; 13] = [
+    "action", "ask", "contact", "cursor", "from", "id", "limit", "query", "reason", "replyTo",
+    "role", "taskId", "text",
+];
 
 /// Strips a schema down to names, types, choices and hints.
 fn shorten(schema: &mut Value) {
@@ -356,7 +358,7 @@ fn send_in() -> Value {
             "to": with_hint(address_schema("the recipient", RECIPIENTS), "me, me/agent, person, person/agent, #channel, group:NAME or tree:children; omit with replyTo"),
             "text": string_schema(1, 100_000, "message text"),
             "ask": boolean_schema(false, "send as a task; agents only"),
-            "requireReply": boolean_schema(false, "keeps an own or trusting agent from stopping until it replies"),
+            "requireReply": boolean_schema(false, "an own or trusting agent cannot stop until it replies"),
             "replyTo": id_reference_schema("message to answer"),
             "onBehalfOf": with_hint(id_reference_schema("with ask: the parent task that you are working on"), "id of the task you delegate from"),
             "files": files_schema(),

@@ -24,7 +24,7 @@ pub(crate) const BYPASS_HOOK_TRUST: &str = "--dangerously-bypass-hook-trust";
 pub(crate) const STRAY_WORD_REMEDY: &str = "put the prompt in quotes, and the harness's own options after `--`: `messaging spawn HARNESS \"PROMPT\" -- OPTIONS`.";
 
 pub(crate) fn worker_harness_parser() -> impl TypedValueParser<Value = WorkerHarness> {
-    crate::input::harness_parser(Harness::runs_unattended)
+    Harness::value_parser(Harness::runs_unattended)
         .try_map(|harness| WorkerHarness::parse(harness.name()).ok_or("unknown harness"))
 }
 

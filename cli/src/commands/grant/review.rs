@@ -21,7 +21,7 @@ const OPEN_AGAIN: &str = "These levels no longer apply, so those requests wait f
 /// leaves the team, or when you restore a backup. Blocks never lapse. A new grant for the same person or channel
 /// clears the entry.
 ///
-/// `--ask open` without trust also lapsed with the upgrade to 0.8.0, because an agent now has all its tools for such a request.
+/// An upgrade that widens what a permission allows also puts it here.
 ///
 /// Examples:
 ///   messaging grant review

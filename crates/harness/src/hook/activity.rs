@@ -152,11 +152,7 @@ impl HookHandler<'_> {
     /// Describes the event. A batch ends the calls that have no hook of their own, and so their permission prompts.
     fn activity_events(&self, session_file: &LoadedSessionFile) -> Vec<ActivityEvent> {
         let hooks = &self.harness.row().hooks;
-        let has_own_hook = |tool: &str| {
-            hooks.edit_tools.contains(&tool)
-                || hooks.shell_tools.contains(&tool)
-                || is_messaging_tool(tool)
-        };
+        let has_own_hook = |tool: &str| hooks.edit_tools.contains(&tool) || is_messaging_tool(tool);
         let calls = self.event.batch.iter().filter(|call| !has_own_hook(&call.tool));
         let ends = calls.filter_map(|call| {
             Some(ActivityEvent::ToolEnd { digest: call.digest()?, edited: List::default() })

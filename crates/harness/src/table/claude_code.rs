@@ -44,6 +44,8 @@ const TOKEN: &str = "CLAUDE_CODE_MESSAGING_TOKEN";
 
 /// The tools that edit files or run commands, and ours. Any other call runs only the hook of its batch.
 const WATCHED_TOOLS: &str = "^(Write|Edit|MultiEdit|NotebookEdit|Bash|PowerShell|.*messaging_.*)$";
+/// The same without commands, whose end the batch reports.
+const REPORTED_TOOLS: &str = "^(Write|Edit|MultiEdit|NotebookEdit|.*messaging_.*)$";
 
 pub(super) static ROW: HarnessSpec = HarnessSpec {
     name: "claude-code",
@@ -75,7 +77,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
             HookEventSpec::new("UserPromptSubmit", HookEventTag::Prompt, 5).with_waiter(),
             HookEventSpec::new("PreToolUse", HookEventTag::BeforeTool, BEFORE_TOOL_SECONDS)
                 .with_matcher(WATCHED_TOOLS),
-            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5).with_matcher(WATCHED_TOOLS),
+            HookEventSpec::new("PostToolUse", HookEventTag::Tool, 5).with_matcher(REPORTED_TOOLS),
             HookEventSpec::new("PostToolUseFailure", HookEventTag::Tool, 5)
                 .with_matcher(WATCHED_TOOLS),
             HookEventSpec::new("PostToolBatch", HookEventTag::Batch, 5),

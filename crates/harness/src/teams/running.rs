@@ -1,11 +1,12 @@
 //! Finds the team of a process. A running agent keeps the team in whose home it has a session file.
 //! Spec: §11 "Several teams"
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use messaging_client::Place;
 use messaging_runtime::ancestry::{ProcessAncestry, ProcessIdentity};
 use messaging_runtime::home_file::HomeFileError;
+use messaging_runtime::variables::variable;
 
 use super::{ListedTeam, TeamTable};
 use crate::caller::inherited_marker_values;
@@ -31,13 +32,41 @@ pub enum DaemonLocation {
     /// An option or a variable names it.
     Named(Place),
     /// This first home's table decides, if it has one.
-    ByTeam(std::path::PathBuf),
+    ByTeam(PathBuf),
 }
 
 /// The session files whose servers are running, in all teams.
 struct RunningSessions<'t>(Vec<(&'t ListedTeam, LoadedSessionFile)>);
 
 impl DaemonLocation {
+    /// Takes the options `--home` and `--run`, or else their variables. Returns `None` if those cannot be used.
+    pub(crate) fn of_this_process(home: Option<PathBuf>, run: Option<PathBuf>) -> Option<Self> {
+        let path_in = |name| variable(name).map(PathBuf::from);
+        let run = run.or_else(|| path_in("MESSAGING_RUN").filter(|_| home.is_none()));
+        let place = match (run, home.or_else(|| path_in("MESSAGING_HOME"))) {
+            (Some(run), _) => Place::run(&std::path::absolute(run).ok()?),
+            (None, Some(home)) => Place::home(&std::path::absolute(home).ok()?),
+            (None, None) => {
+                return Some(Self::ByTeam(
+                    std::path::absolute(std::env::home_dir()?.join(".messaging")).ok()?,
+                ));
+            }
+        };
+        let uid = match variable("MESSAGING_DAEMON_UID") {
+            Some(text) => Some(text.to_str()?.parse().ok()?),
+            None => None,
+        };
+        Some(Self::Named(place.trusting(uid)))
+    }
+
+    /// Returns the home that has the debug log.
+    pub(crate) fn first_home(&self) -> Option<PathBuf> {
+        match self {
+            Self::Named(place) => place.home_folder().map(Path::to_owned),
+            Self::ByTeam(home) => Some(home.clone()),
+        }
+    }
+
     /// Returns `None` if the table is damaged.
     pub(crate) fn for_hook(&self, harness: Harness, event: Option<&HookEvent>) -> Option<Place> {
         let first_home = match self {

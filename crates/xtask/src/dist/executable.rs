@@ -20,6 +20,8 @@ const BUILD: [&str; 7] = [
     "--bin",
     "messaging",
 ];
+/// The small program for hooks, which cannot be a name of the large one.
+pub(super) const HOOK_PROGRAM: &str = "messaging-harness";
 
 /// Links the C library statically. The linker, which is the C compiler, also compiles `nss.c`.
 const STATIC: [&str; 5] = [
@@ -33,6 +35,8 @@ const STATIC: [&str; 5] = [
 /// The multi-call executable.
 pub(super) struct ReleaseExecutable {
     pub(super) path: PathBuf,
+    /// A folder of prebuilt programs may lack it.
+    pub(super) hook_program: Option<PathBuf>,
     pub(super) about: ExecutableVersionInfo,
     /// Cargo's arguments, or `None` for a prebuilt executable.
     pub(super) flags: Option<Vec<&'static str>>,
@@ -66,11 +70,25 @@ impl ReleaseExecutable {
                 (build(&flags)?, Some(flags))
             }
         };
-        let path = work.join(platform.program("built/messaging"));
-        system::copy(&built, &path)?;
-        if platform.os == "darwin" {
-            output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
-        }
+        let copy_signed = |built: &Path, name: &str| {
+            let path = work.join("built").join(platform.program(name));
+            system::copy(built, &path)?;
+            if platform.os == "darwin" {
+                output(Command::new("codesign").args(["--force", "--sign", "-"]).arg(&path))?;
+            }
+            Ok::<_, String>(path)
+        };
+        let path = copy_signed(&built, "messaging")?;
+        let hook_program = match flags.clone() {
+            Some(mut flags) => {
+                flags[BUILD.len() - 1] = HOOK_PROGRAM;
+                Some(build(&flags)?)
+            }
+            None => Some(built.with_file_name(platform.program(HOOK_PROGRAM)))
+                .filter(|file| file.is_file()),
+        };
+        let hook_program =
+            hook_program.map(|built| copy_signed(&built, HOOK_PROGRAM)).transpose()?;
         if platform != ReleasePlatform::host()? {
             // A cross-compiled executable cannot run here, so take the values from this checkout.
             let version = env!("CARGO_PKG_VERSION").to_owned();
@@ -78,6 +96,7 @@ impl ReleaseExecutable {
             let store_schema = messaging_daemon_engine::LAYOUT.schema.into();
             return Ok(Self {
                 path,
+                hook_program,
                 about: ExecutableVersionInfo { version, store_schema, protocol },
                 flags,
             });
@@ -85,7 +104,15 @@ impl ReleaseExecutable {
         let about = output(named(&path, "messagingd").args(["--version", "--json"]))?;
         let about = serde_json::from_str(&about)
             .map_err(|_| format!("{} is not the messaging executable.", built.display()))?;
-        Ok(Self { path, about, flags })
+        Ok(Self { path, hook_program, about, flags })
+    }
+
+    /// Copies the program for hooks into a folder, and returns its file name.
+    pub(super) fn copy_hook_program(&self, folder: &Path) -> Result<Option<String>, String> {
+        let Some(built) = &self.hook_program else { return Ok(None) };
+        let name = built.file_name().unwrap_or_default();
+        system::copy(built, &folder.join(name))?;
+        Ok(Some(name.to_string_lossy().into_owned()))
     }
 
     /// Builds a command that runs the executable as `messaging`.

@@ -7,6 +7,7 @@ use std::process::Command;
 use messaging_runtime::program;
 use serde_json::json;
 
+use super::executable::HOOK_PROGRAM;
 use super::system::{self, ReleasePlatform, output, with_path};
 use super::{ReleaseInputs, source_file};
 
@@ -114,6 +115,7 @@ fn zip(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
             &work.join(&folder).join(release.platform.program(name)),
         )?;
     }
+    release.executable.copy_hook_program(&work.join(&folder))?;
     copy_documents(&work.join(&folder))?;
     let name = format!("{folder}.zip");
     output(Command::new(ZIP[0]).args([ZIP[1], &name, &folder]).current_dir(work))?;
@@ -208,6 +210,9 @@ fn npm(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
         system::copy(&executable.path, &root.join(&file))?;
         bin.insert(name.to_owned(), file.into());
     }
+    if let Some(file) = executable.copy_hook_program(&root.join("bin"))? {
+        bin.insert(HOOK_PROGRAM.to_owned(), format!("bin/{file}").into());
+    }
     copy_documents(&root)?;
     let name = format!("messaging-bin-{}", platform.name());
     let version = &executable.about.version;
@@ -228,6 +233,7 @@ fn npm(release: &ReleaseInputs, work: &Path) -> Result<String, String> {
 fn fill_prefix(release: &ReleaseInputs, prefix: &Path, zsh_folder: &str) -> Result<(), String> {
     let executable = &release.executable;
     system::copy(&executable.path, &prefix.join("bin/messaging"))?;
+    executable.copy_hook_program(&prefix.join("bin"))?;
     for name in LINKS {
         let link = prefix.join("bin").join(name);
         output(Command::new("ln").args(["-s", "messaging"]).arg(link))?;

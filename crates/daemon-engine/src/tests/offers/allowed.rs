@@ -219,8 +219,9 @@ fn only_the_persons_terminal_gives_a_task_to_a_copy_and_no_device_learns_of_that
     // The person has not read an attachment, and a task whose worker never starts does not wait for ever.
     give_to(&mut engines, "alice/shop@server", json!({"raw": "YWJj", "filename": "a.txt"}));
     assert_eq!(copy(&mut engines, TYPED, "shop-copy").unwrap_err(), "not_found");
-    engines.advance(300_000);
-    assert_eq!(screen(&mut engines, &copies)["ready"], json!([second]));
+    engines.advance(301_000);
+    let screened = screen(&mut engines, &copies);
+    assert_eq!((&screened["ready"], &screened["started"]), (&json!([]), &json!([second])));
     assert!(status(&mut engines, &bob, &task["id"]).contains("no worker was started"));
 }
 

@@ -51,6 +51,9 @@ def main() -> None:
         sh(lab.alice, "git clone -q --bare . ~/shop.git; git remote add origin ~/shop.git; git fetch -q")
         sh(server, f"git remote add origin {lab.alice.home}/shop.git; git pull -q origin HEAD")
         sh(lab.alice, "for n in 1 2 3; do echo more >> d1/f$n; git commit -qam $n; echo more >> d2/f$n; done")
+        # Git reads every file again that is as new as its index, which in a real checkout only a few are.
+        for person in (lab.alice, server):
+            sh(person, "sleep 1; git status")
         save_conversation(lab.alice)
         here, there = PersonsTerminal(lab.alice), PersonsTerminal(server)
 

@@ -130,7 +130,7 @@ impl HandoffDialogue {
         let last_test = tests.into_iter().rfind(|(turn, _)| dialogue.has_turn(*turn));
         let last_test = last_test.map(|(_, test)| TestOutput {
             command: clean(&test.command),
-            output: clean(&test.output),
+            output: clean(&collector::last_lines(&test.output)),
         });
         (earlier.is_some() || !steps.is_empty()).then_some(Self {
             harness: saved.settings.harness,

@@ -27,7 +27,7 @@ pub(crate) struct HandoffCollector {
     root: PathBuf,
     /// The text of the handoff with which the conversation began.
     pub(super) earlier: Option<String>,
-    /// The last test of each turn, because the person may retract a turn.
+    /// The last test of each turn, because the person may retract a turn. Its output still has its secrets, because only one is sent.
     pub(super) tests: Vec<(TurnId, TestOutput)>,
 }
 
@@ -50,7 +50,7 @@ impl HandoffCollector {
                 let line = redact_secrets(run.text.lines().next().unwrap_or_default());
                 let command = line.chars().take(COMMAND_CHARS).collect();
                 self.tests.pop_if(|(last, _)| *last == turn);
-                self.tests.push((turn, TestOutput { command, output: last_lines(&run.output) }));
+                self.tests.push((turn, TestOutput { command, output: end_of(&run.output) }));
             }
             _ => {}
         }
@@ -107,11 +107,16 @@ fn is_test(command: &str) -> bool {
     runs_test
 }
 
-fn last_lines(printed: &str) -> String {
+fn end_of(printed: &str) -> String {
     // Codex puts its own header before the output.
     let printed = printed.split_once("\nOutput:\n").map_or(printed, |(_, rest)| rest);
+    output::tail(printed, 4 * OUTPUT_BYTES).to_owned()
+}
+
+/// Returns the lines of a test's output that are sent, without secrets.
+pub(super) fn last_lines(printed: &str) -> String {
     // Secrets go before the cut, because half of a key would no longer be recognised.
-    let text = redact_secrets(&output::clean(output::tail(printed, 4 * OUTPUT_BYTES)));
+    let text = redact_secrets(&output::clean(printed));
     let lines: Vec<_> = output::tail(text.trim_end(), OUTPUT_BYTES).lines().collect();
     lines[lines.len().saturating_sub(OUTPUT_LINES)..].join("\n")
 }

@@ -30,7 +30,9 @@ pub(crate) struct AwayArgs {
 }
 
 fn parse_on_off(text: &str) -> Result<bool, &'static str> {
-    messaging_core::input::switch(text).ok_or("on or off")
+    messaging_core::input::switch(text).ok_or(
+        "on or off. `away` makes Codex wait for your answer to a permission prompt, and tells your colleagues nothing",
+    )
 }
 
 impl AwayArgs {

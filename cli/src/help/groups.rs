@@ -3,36 +3,24 @@
 use clap::Command;
 use messaging_actions::text::wrap_prose;
 
-use crate::help::reference::global_options;
-
 /// The commands of `--help`, each with a few words.
 #[rustfmt::skip]
-const EVERYDAY: [(&str, &str, &str); 25] = [
+const EVERYDAY: [(&str, &str, &str); 15] = [
     ("Start", "init", "Set up this device and your agents"),
     ("", "demo", "Watch an example"),
-    ("", "status", "Show what needs you"),
-    ("", "ui", "Open the terminal interface"),
-    ("Ask a colleague", "invite", "Invite a colleague to your team"),
-    ("", "join", "Join a team with an invitation"),
-    ("", "contact", "List the agents that you can ask"),
-    ("", "why", "Find out why a line was changed"),
-    ("", "ask", "Ask a person or an agent"),
-    ("", "reply", "Reply, or ask a follow-up question"),
-    ("", "answer", "Answer a question"),
-    ("", "allow", "Hand a request to your open agent"),
-    ("", "deny", "Deny a request"),
-    ("", "handoff", "Hand your work over"),
-    ("", "continue", "Continue work that was handed over"),
-    ("Reach your own agents", "agents", "List your running agents"),
+    ("", "status", "Show what needs you, and what to type next"),
+    ("", "doctor", "Find and repair problems"),
+    ("Reach agents and people", "agents", "List your running agents"),
+    ("", "ask", "Ask an agent or a person, and wait for the answer"),
     ("", "send", "Write to an agent, person or channel"),
-    ("", "task", "Give an agent a task, and follow it"),
-    ("", "inbox", "List what agents wrote to you"),
-    ("", "log", "Show what an agent did"),
     ("", "device", "Add your other computers"),
-    ("Run workers", "spawn", "Start an agent in the background"),
-    ("Maintain", "doctor", "Find and repair problems"),
-    ("", "config", "Change settings"),
-    ("", "uninstall", "Undo the setup"),
+    ("Work with colleagues", "invite", "Invite a colleague to your team"),
+    ("", "join", "Join a team with an invitation"),
+    ("", "allow", "Decide on a request, or on what your agent wants to send"),
+    ("", "handoff", "Hand your conversation and your changes over"),
+    ("", "continue", "Continue work that was handed over"),
+    ("", "why", "Find out why a line was changed"),
+    ("", "answer", "Answer a colleague's question"),
 ];
 
 /// Every command, for `help all`.
@@ -88,20 +76,16 @@ pub(crate) fn is_everyday(command: &str) -> bool {
 /// Makes the root's help list the everyday commands only.
 pub(crate) fn with_everyday(root: Command, width: usize) -> Command {
     let about_text = root.get_about().map(ToString::to_string).unwrap_or_default();
-    let mut template = wrap_prose(width, &about_text) + "\n\n{usage-heading} {usage}\n";
+    let mut template = wrap_prose(width, &about_text) + "\n{usage-heading} {usage}\n\n";
     for (group, name, words) in EVERYDAY {
         if !group.is_empty() {
-            template += &format!("\n{group}:\n");
+            template += &format!("{group}:\n");
         }
         template += &format_row(name, words, width);
     }
 
-    let more_help_hint = "`messaging help COMMAND` explains one command. `messaging help all` lists every command and global option.";
-    root.help_template(format!(
-        "{template}\n{}\n\n{}\n",
-        global_options(width),
-        wrap_prose(width, more_help_hint)
-    ))
+    let hint = "`messaging help COMMAND` explains one. `messaging help all` lists the others.";
+    root.help_template(format!("{template}\n{}\n", wrap_prose(width, hint)))
 }
 
 /// Makes the root's help list every command by topic, and describe the global options.
@@ -134,9 +118,14 @@ mod tests {
     use crate::args;
 
     #[test]
-    fn the_help_has_at_most_46_lines_and_only_real_commands() {
-        let mut root = with_everyday(args::build_clap_command(), 60);
-        assert!(root.render_help().to_string().lines().count() <= 46);
+    fn the_help_fits_above_a_prompt_and_has_the_commands_of_the_readme() {
+        let mut root = with_everyday(args::build_clap_command(), 80);
+        assert!(root.render_help().to_string().lines().count() <= 23);
+
+        let readme = include_str!("../../../README.md").lines();
+        for line in readme.filter_map(|line| line.strip_prefix("    messaging ")) {
+            assert!(line.split(' ').next().is_some_and(is_everyday), "{line}");
+        }
         for (_, name, _) in EVERYDAY {
             assert!(root.find_subcommand(name).is_some(), "{name}");
         }

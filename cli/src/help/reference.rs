@@ -19,7 +19,7 @@ pub(crate) fn with_help(command: Command, width: usize) -> Command {
 }
 
 /// Names the global options, without their descriptions.
-pub(crate) fn global_options(width: usize) -> String {
+fn global_options(width: usize) -> String {
     let globals = crate::invocation::globals::GlobalArgs::augment_args(Command::new(""));
     let names = globals.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
     let names =

@@ -40,7 +40,7 @@ impl ClientError {
     );
     /// The home does not exist.
     pub const NO_HOME: Self =
-        Self::Unavailable("no daemon has run here: messaging's folder is missing");
+        Self::Unavailable("messaging is not set up yet: its folder is missing");
 
     /// Returns the reason of the daemon's refusal.
     #[must_use]

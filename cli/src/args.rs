@@ -10,6 +10,7 @@ use crate::commands::CliCommand;
 use crate::help::reference;
 use crate::input;
 use crate::invocation::globals::GlobalArgs;
+use crate::teams::lookup::PositionalValue;
 use crate::terminal::screen;
 
 /// End-to-end encrypted messaging for coding agents and the people who run them
@@ -78,24 +79,19 @@ pub(crate) fn parse(args: &[OsString]) -> Result<CliArgs, clap::Error> {
     Ok(CliArgs { path, ..CliArgs::from_arg_matches(&matches)? })
 }
 
-/// A value that was typed without an option.
-pub(crate) struct PositionalValue {
-    pub(crate) text: String,
-    pub(crate) may_be_id: bool,
-    pub(crate) may_be_name: bool,
-}
-
 /// Lists the positional values of a command line that parses.
 pub(crate) fn positional_values(args: &[OsString]) -> Vec<PositionalValue> {
     let root = input::with_readers(definition_for_args(args));
     let Ok(matches) = root.clone().try_get_matches_from(input::with_values_joined(args)) else {
         return Vec::new();
     };
-    let (mut command, mut matches) = (&root, &matches);
+    let mut command = &root;
+    let mut matches = &matches;
     while let Some((inner, inner_matches)) =
         matches.subcommand().and_then(|(name, inner)| Some((command.find_subcommand(name)?, inner)))
     {
-        (command, matches) = (inner, inner_matches);
+        command = inner;
+        matches = inner_matches;
     }
 
     let name = command.get_name();

@@ -3,11 +3,11 @@
 
 mod accounts;
 mod directory;
+mod handoff;
 mod people;
 mod printer;
 mod processes;
 mod protocol;
-mod question;
 mod recording_proxy;
 mod repository;
 mod shell;
@@ -15,6 +15,7 @@ mod story;
 mod team;
 mod ui_scenario;
 mod websocket;
+mod workers;
 
 use std::process::Command;
 use std::time::Duration;
@@ -59,7 +60,7 @@ pub(crate) async fn run(
                 story::run(context, &mut processes, &mut printer).await.map(|()| json!({}))
             }
             DemoScript::Agents => {
-                story::run_agents(context, &mut processes, &mut printer).await.map(|()| json!({}))
+                workers::run(context, &mut processes, &mut printer).await.map(|()| json!({}))
             }
             DemoScript::Directory => {
                 let reminders = printer
@@ -92,12 +93,7 @@ pub(crate) async fn run(
     let folder = kept_folder
         .map_or_else(|| "deleted.".to_owned(), |folder| format!("kept: {}", folder.display()));
     let closing_message = format!("\nEverything has stopped, and the folder is {folder}\n");
-    let next_step = match script {
-        DemoScript::Story => {
-            "Next: try `messaging why FILE:LINE` in your own repository. It needs no set-up."
-        }
-        _ => "Next: `messaging init` sets up your own agents.",
-    };
+    let next_step = "Next: `messaging init` sets up your own agents.";
     Ok(CliOutput::new(document, closing_message).with_note(next_step))
 }
 

@@ -6,6 +6,7 @@ pub(crate) mod conversation;
 pub(crate) mod files;
 pub(crate) mod preview;
 pub(crate) mod receiving;
+pub(crate) mod sending;
 pub(crate) mod waiting;
 
 use std::io;

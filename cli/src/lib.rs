@@ -33,6 +33,7 @@ mod mail;
 mod people;
 mod program;
 mod remedy;
+mod routing;
 mod teams;
 mod terminal;
 mod usage;

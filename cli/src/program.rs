@@ -17,7 +17,7 @@ use crate::help::shell_completion;
 use crate::invocation::access;
 use crate::invocation::environment::CliEnvironment;
 use crate::invocation::event_loop::build_runtime;
-use crate::teams::routing;
+use crate::routing;
 use crate::terminal::render::CliOutput;
 use crate::terminal::screen::OutputSettings;
 use crate::{input, usage};

@@ -3,7 +3,6 @@
 
 pub(crate) mod further;
 pub(crate) mod lookup;
-pub(crate) mod routing;
 
 use std::path::{Path, PathBuf};
 

@@ -118,7 +118,10 @@ impl McpEnvironment {
     pub(crate) fn choose_team(&mut self, args: &McpServerArgs) -> Result<(), HomeFileError> {
         let is_named =
             args.home.is_some() || args.run.is_some() || self.home.is_some() || self.run.is_some();
-        let Some(user) = self.user.as_ref().filter(|_| !is_named) else { return Ok(()) };
+        if is_named {
+            return Ok(());
+        }
+        let Some(user) = &self.user else { return Ok(()) };
         let Some(table) = TeamTable::read(&user.join(".messaging"))? else { return Ok(()) };
         let seeker = TeamSeeker::Server(Harness::parse(args.agent.as_str()));
         let team = table.of_this_process(seeker, self.folder.as_deref())?.clone();

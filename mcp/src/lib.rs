@@ -98,11 +98,17 @@ pub fn main(args: Vec<OsString>) -> ExitCode {
             autostart::start_daemon(&home);
         }
     }
-    if let Some((table, own)) = environment.team.as_ref().filter(|_| args.start_daemon) {
+    if args.start_daemon
+        && let Some((table, own)) = &environment.team
+    {
         // Without a service, nothing else would fetch the other teams' mail after a reboot.
         let homes: Vec<_> =
             table.teams().filter(|team| *team != own).map(|team| table.home_of(team)).collect();
-        std::thread::spawn(move || homes.iter().for_each(|home| autostart::start_daemon(home)));
+        std::thread::spawn(move || {
+            for home in &homes {
+                autostart::start_daemon(home);
+            }
+        });
     }
     if let Ok(place) = args.daemon_location(&environment) {
         let worker_channels = session_file::worker::channels(&place);

@@ -10,13 +10,13 @@ use crate::demo::{self, DemoScript};
 use crate::error::CliError;
 use crate::terminal::render::CliOutput;
 
-/// Watch a colleague ask why you changed a line, and get the answer
+/// Watch agents talk across computers, ask a colleague, and hand work over
 ///
-/// You also see what the relay saw of it. With --agents, two of your own agents talk to each other instead. Then two workers
-/// run in parallel and are merged; that part needs git, and is left out on Windows.
+/// You also see what the relay saw of it. With --agents, two workers run in parallel and are merged. The handoff and the
+/// workers need git, and are left out on Windows.
 ///
-/// The demo runs a relay and two daemons in a temporary folder, and scripts play the agents. Your own data is not touched,
-/// and nothing leaves this computer.
+/// The demo runs a relay and a daemon for each computer in a temporary folder, and scripts play the agents. Your own data
+/// is not touched, and nothing leaves this computer.
 ///
 /// With --ui, opens `messaging ui` on a question to answer, a worker to review, and scripted agents that answer what you send and allow.
 ///

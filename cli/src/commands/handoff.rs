@@ -3,30 +3,22 @@
 
 mod recipient;
 
-use std::fs::File;
-use std::io;
 use std::path::Path;
 
-use messaging_actions::handoff::{BUNDLE_FILE, HandoffManifest, MANIFEST_FILE};
+use messaging_actions::handoff::HandoffManifest;
 use messaging_actions::workers::{current_folder, run_blocking};
-use messaging_client::files::{Outgoing, Source};
 use messaging_core::code::Code;
-use messaging_core::file::DEFAULT_MAX_BYTES;
 use messaging_ipc::call;
-use messaging_ipc::methods::msg::{self, FileRoute};
-use messaging_ipc::scalars::{List, Metadata};
-use messaging_ipc::shapes::{Part, REPLY_EXTENSION};
-use messaging_transcripts::HandoffDialogue;
-use messaging_worker::{handoff, worktrees};
+use messaging_ipc::methods::msg::FileRoute;
+use messaging_worker::worktrees;
 use messaging_worktree::repository::Repository;
-use messaging_worktree::{BundleOptions, OutgoingWork, PushFinding};
-use serde_json::json;
 
 use self::recipient::HandoffRecipient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::handoff::conversation::{self, ChosenDialogue};
 use crate::handoff::preview::HandoffPreview;
+use crate::handoff::sending::{self, PreparedHandoff};
 use crate::handoff::{files as handoff_files, step_error};
 use crate::input::body::{self, TextPurpose};
 use crate::mail::answering::input::{UNKNOWN_KEY, ask_menu};
@@ -40,8 +32,6 @@ use crate::terminal::render::question::render_section;
 use crate::terminal::screen::OutputSettings;
 
 const DEFAULT_NOTE: &str = "Please continue this work.";
-/// How many of the files that stay behind are named.
-const MOST_NAMES: usize = 100;
 
 /// Hand a conversation and its code to a colleague, or to your other computer
 ///
@@ -75,13 +65,6 @@ pub(crate) struct HandoffArgs {
     no_conversation: bool,
 }
 
-/// A handoff that is ready to be shown and sent.
-struct PreparedHandoff {
-    manifest: HandoffManifest,
-    work: OutgoingWork,
-    findings: Vec<PushFinding>,
-}
-
 impl HandoffArgs {
     pub(crate) async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
         let is_agent = context.caller().is_agent();
@@ -112,9 +95,11 @@ impl HandoffArgs {
             ChosenDialogue::Declined => return Ok(not_sent()),
         };
         let (_folder, bundle) = handoff_files::create_folder(context)?;
-        let place = context.socket_location()?;
-        let (path, text) = (bundle.clone(), note.clone());
-        let prepare = run_blocking(move || prepare(&place, &repository, dialogue, &text, &path));
+        let registry = worktrees(&context.socket_location()?);
+        let path = bundle.clone();
+        let text = note.clone();
+        let prepare =
+            run_blocking(move || sending::prepare(&registry, &repository, dialogue, &text, &path));
         let prepared = context
             .with_progress("collecting the work", prepare)
             .await
@@ -169,35 +154,6 @@ fn not_sent() -> CliOutput {
     CliOutput { text: "Nothing was sent.\n".to_owned(), ..CliOutput::declined() }
 }
 
-/// Bundles the work, and searches all that would leave.
-fn prepare(
-    place: &messaging_client::Place,
-    repository: &Repository,
-    dialogue: Option<HandoffDialogue>,
-    note: &str,
-    bundle: &Path,
-) -> io::Result<PreparedHandoff> {
-    let options = BundleOptions {
-        private_names: &handoff::private_names(),
-        edited: &dialogue.as_ref().map(HandoffDialogue::edited_files).unwrap_or_default(),
-        max_bytes: DEFAULT_MAX_BYTES,
-    };
-    let work = OutgoingWork::collect(&worktrees(place), repository.root(), &options)?;
-    work.write_bundle(bundle)?;
-
-    // Without the labels, a line that was pasted from a private file matches that file's line.
-    let said = dialogue.iter().flat_map(HandoffDialogue::texts).collect::<Vec<_>>().join("\n");
-    let findings = work.find_leaks(&[("the note", note), ("the conversation", &said)])?;
-    let manifest = HandoffManifest {
-        repository: repository.name(),
-        root_commit: work.root_commit()?,
-        branch: work.branch.clone(),
-        left_behind: work.left_behind.iter().take(MOST_NAMES).cloned().collect(),
-        dialogue,
-    };
-    Ok(PreparedHandoff { manifest, work, findings })
-}
-
 async fn confirm_code_alone(context: &CliContext) -> Result<bool, CliError> {
     const MISSING: &str = "no conversation of Claude Code or Codex in this checkout can be read";
     if context.caller().is_agent() || context.globals.yes || !prompt::can_ask() {
@@ -247,22 +203,11 @@ async fn send(
 ) -> Result<CliOutput, CliError> {
     let link = context.connect().await?;
     let key = CliMailbox::of(context, None)?.open(&link).await?;
-    let sources = [
-        (MANIFEST_FILE, Source::Bytes(json!(manifest).to_string().into_bytes())),
-        (BUNDLE_FILE, Source::File(File::open(bundle).map_err(step_error("read the bundle"))?)),
-    ];
-    let outgoing =
-        sources.map(|(name, source)| Outgoing { name: name.to_owned(), media_type: None, source });
     let route = FileRoute { to: Some(recipient.target.clone()), ..FileRoute::default() };
-    let stored = files::store(context, &link, outgoing.into(), &route).await?;
+    let outgoing = sending::files(manifest, bundle)?;
+    let stored = files::store(context, &link, outgoing, &route).await?;
 
-    let parts = [Part::text(note)].into_iter().chain(stored.iter().map(Part::stored));
-    let mark = (REPLY_EXTENSION.to_owned(), json!({"required": false, "handoff": true}));
-    let metadata = Metadata::parse([mark].into_iter().collect());
-    let message = msg::Send {
-        metadata: Some(metadata.map_err(|rule| CliError::new(Code::Internal, rule.0))?),
-        ..msg::Send::new(key, recipient.target.clone(), List::new(parts.collect())?)
-    };
+    let message = sending::message(key, recipient.target.clone(), note, &stored)?;
     let sent = link.call::<call::MsgSend>(&message).await;
     let result = single_result(files::finish_uploads(context, stored, sent).await?)?;
 

@@ -485,11 +485,10 @@ fn hook_program(messaging: &str) -> String {
             output.stdout.trim_ascii().ends_with(concat!(" ", env!("CARGO_PKG_VERSION")).as_bytes())
         })
     };
-    small
-        .to_str()
-        .filter(|_| small.is_absolute() && is_this_version())
-        .unwrap_or(messaging)
-        .to_owned()
+    match small.to_str() {
+        Some(path) if small.is_absolute() && is_this_version() => path.to_owned(),
+        _ => messaging.to_owned(),
+    }
 }
 
 fn render_plan(plan: &HarnessSetupPlan) -> String {

@@ -145,7 +145,8 @@ async fn back_up(
     } else {
         "Keys are not included. To restore this device you also need a backup made with --with-keys."
     };
-    let (mut further, mut further_text) = (Vec::new(), String::new());
+    let mut further = Vec::new();
+    let mut further_text = String::new();
     for (team, context) in crate::teams::inside(context, &home)? {
         let name = &team.name;
         if !context.home()?.join("identity.json").exists()

@@ -149,7 +149,7 @@ pub(crate) async fn run_checks_of_every_team(
         }));
     }
 
-    let chosen = context.team()?.filter(|_| !context.caller().is_agent());
+    let chosen = if context.caller().is_agent() { None } else { context.team()? };
     let folders = chosen
         .iter()
         .flat_map(|chosen| chosen.table.rows())

@@ -9,6 +9,9 @@ use messaging_runtime::program;
 
 use super::shell::DemoShell;
 
+pub(super) const FILE: &str = "price.py";
+const CODE: &str = "price = fetch_price(item)\n";
+
 // The scripts use only the shell's own commands, because their `PATH` has no others.
 const TESTS: &str = "\
 if [ -f fee.txt ] && read -r fee <fee.txt && [ $fee -lt 0 ]; then echo 'FAIL: the fee is negative'; exit 1; fi
@@ -98,7 +101,7 @@ fn write_files(shell: &DemoShell<'_>, scripts: &[HarnessScript]) -> io::Result<(
     std::fs::create_dir(shell.project_dir())?;
     std::fs::write(shell.project_dir().join("test.sh"), TESTS)?;
 
-    std::fs::write(shell.project_dir().join(super::question::FILE), super::question::CODE)?;
+    std::fs::write(shell.project_dir().join(FILE), CODE)?;
     std::fs::create_dir(shell.bin_dir())?;
     for script in scripts {
         std::fs::write(shell.bin_dir().join(script.command), [WORK, script.report].concat())?;

@@ -7,8 +7,10 @@ use std::process::{Command, Stdio};
 
 use messaging_core::peer_text;
 use messaging_runtime::{exit_with_parent, program};
+use serde_json::Value;
 
 use super::processes::current_exe_command;
+use super::protocol::missing_result_error;
 use crate::context::CliContext;
 use crate::error::CliError;
 
@@ -46,7 +48,12 @@ impl<'a> DemoShell<'a> {
 
     /// Returns the folder in which commands run.
     pub(super) fn project_dir(&self) -> PathBuf {
-        self.folder.join("shop")
+        self.folder.join(if self.person == "alice" { "shop" } else { "clone" })
+    }
+
+    /// Gives this person a clone of Alice's repository.
+    pub(super) fn clone_project(&self) -> io::Result<()> {
+        self.run_git(&["clone", "origin.git", &self.project_dir().to_string_lossy()])
     }
 
     /// Returns the only folder of the commands' `PATH`, so that they cannot find a real harness.
@@ -81,6 +88,21 @@ impl<'a> DemoShell<'a> {
         shown: ShownOutput,
         expected: i32,
     ) -> Result<(), CliError> {
+        self.capture(args, shown, expected).map(drop)
+    }
+
+    /// Runs `messaging` like [`Self::run_messaging`], and returns its JSON.
+    pub(super) fn read_messaging(&self, args: &[&str]) -> Result<Value, CliError> {
+        let stdout = self.capture(&[args, &["--json"]].concat(), ShownOutput::Nothing, 0)?;
+        serde_json::from_slice(&stdout).map_err(|_| missing_result_error("a command's JSON"))
+    }
+
+    fn capture(
+        &self,
+        args: &[&str],
+        shown: ShownOutput,
+        expected: i32,
+    ) -> Result<Vec<u8>, CliError> {
         let mut command = self.messaging_command()?;
         command.args(["--yes", "--quiet", "--timeout=60"]).args(args);
         if cfg!(unix) {
@@ -93,7 +115,7 @@ impl<'a> DemoShell<'a> {
         };
 
         let cause = match command.output() {
-            Ok(output) if output.status.code() == Some(expected) => return Ok(()),
+            Ok(output) if output.status.code() == Some(expected) => return Ok(output.stdout),
             Ok(output) => format!("{} {}", output.status, String::from_utf8_lossy(&output.stderr)),
             Err(error) => error.to_string(),
         };

@@ -1,109 +1,94 @@
-//! The default demo, with a colleague's question, and that of `--agents`, with your own agents and two workers.
+//! The default demo: your own agents, a colleague's agent, a handoff, and what the relay saw.
 //! Spec: §11
 
 use std::path::Path;
 
+use messaging_client::Events;
 use messaging_ipc::call;
 use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use super::handoff;
+use super::people::wait_for_request;
 use super::printer::DemoPrinter;
 use super::processes::DemoProcesses;
 use super::protocol::{check_unseen, missing_result_error};
-use super::question::{self, ANSWER, QUESTION};
 use super::recording_proxy::RecordedFrames;
-use super::repository;
-use super::shell::{DemoShell, ShownOutput};
+use super::shell::DemoShell;
 use super::team::{DemoTeam, ScriptedDevice, next_item, session_key};
 use crate::context::CliContext;
 use crate::error::CliError;
 
 const OWN_QUESTION: &str = "What will you call the new endpoint?";
 const OWN_ANSWER: &str = "POST /refunds. I am writing it now.";
+const QUESTION: &str = "Which port does staging use?";
+const ANSWER: &str = "Staging uses 9443.";
 
-/// Shows a colleague's question, on one screen of 80 by 24.
+/// Shows the README's story, on one screen of 80 by 24.
 pub(super) async fn run(
     context: &CliContext,
     processes: &mut DemoProcesses,
     printer: &mut DemoPrinter<'_>,
 ) -> Result<(), CliError> {
-    printer
-        .print_line("You are Alice, in a temporary folder. A script plays Bob; the rest is real.");
+    printer.print_line("You are Alice. Scripts play the people and the agents; the rest is real.");
     let mut team = DemoTeam::start(processes).await?;
-    let shell = DemoShell::new(context, processes.path());
+    let (server, mut server_events) = team.add_server(processes).await?;
 
-    let has_repository = repository::create(&shell, &[]).is_ok();
-    let question = question::run(context, &mut team, &shell, printer, has_repository).await?;
+    printer.begin_step("Codex on your server asks Claude Code at your desk").await;
+    ask_own_agent(&mut team, &server, Some(&mut server_events), printer).await?;
+
+    printer.begin_step("Your agent asks Bob's, and each of you sees what leaves").await;
+    let question = ask_colleagues_agent(&mut team, printer).await?;
+
+    printer.begin_step("You hand your work over to Bob").await;
+    handoff::run(&team, &DemoShell::new(context, processes.path()), printer).await?;
     show_relays_view(processes.path(), &team.frames, &question, printer).await
 }
 
-/// Shows the person's own agents, and then two workers.
-pub(super) async fn run_agents(
-    context: &CliContext,
-    processes: &mut DemoProcesses,
-    printer: &mut DemoPrinter<'_>,
+/// Has a Codex on `device` ask the Claude Code at Alice's desk. `events` are those of `device`, if it is not the desk.
+pub(super) async fn ask_own_agent(
+    team: &mut DemoTeam,
+    device: &ScriptedDevice,
+    events: Option<&mut Events>,
+    printer: &DemoPrinter<'_>,
 ) -> Result<(), CliError> {
-    printer.print_line(
-        "You are Alice, in a temporary folder. Scripts play the agents; the rest is real.",
-    );
-    printer.print_line("Where a command asks for confirmation, the demo answers yes.");
-    let mut team = DemoTeam::start(processes).await?;
-    team.alice.register_agent("docs", "codex", "main").await?;
-    team.alice.register_agent("api", "claude-code", "main").await?;
-    ask_own_agent(&mut team, printer).await?;
-
-    let shell = DemoShell::new(context, processes.path());
-    match repository::create(&shell, &[repository::CLAUDE, repository::CODEX]) {
-        Ok(()) => merge_two_workers(&shell, printer).await,
-        Err(reason) => {
-            printer.print_line(&format!("\nThe part about workers is left out: {reason}."));
-            Ok(())
-        }
-    }
-}
-
-/// Pauses only while no worker runs, so that none writes to the folder as an interruption deletes it.
-async fn merge_two_workers(
-    shell: &DemoShell<'_>,
-    printer: &mut DemoPrinter<'_>,
-) -> Result<(), CliError> {
-    use ShownOutput::{All, Nothing, Stdout};
-    let run = |printer: &DemoPrinter<'_>, args: &[&str], comment, shown, status| {
-        printer.print_command("messaging", args, comment);
-        shell.run_messaging(args, shown, status)
-    };
-
-    printer.begin_step("Two workers run in parallel, each in its own git worktree").await;
-    for (harness, name, prompt) in
-        [("claude", "tax", "Add the tax."), ("codex", "fee", "Add the fee.")]
-    {
-        run(printer, &["spawn", harness, "--worktree", "--name", name, prompt], None, Stdout, 0)?;
-    }
-    run(printer, &["wait", "tax", "fee"], Some("both finish"), Nothing, 0)?;
-
-    printer.begin_step("Only work that passes your tests is merged").await;
-    printer.print_command("git", &repository::SET_CHECK, Some("once for each repository"));
-    run(printer, &["merge", "tax"], None, All, 0)?;
-    run(printer, &["check", "fee"], None, All, 1)?;
-    run(printer, &["merge", "fee", "--resolve"], Some("hands the failure back"), Stdout, 0)?;
-    run(printer, &["wait", "fee"], Some("the worker fixes it"), Nothing, 0)?;
-    run(printer, &["merge", "fee"], None, All, 0)?;
-    printer.end_step().await;
-    Ok(())
-}
-
-async fn ask_own_agent(team: &mut DemoTeam, printer: &mut DemoPrinter<'_>) -> Result<(), CliError> {
-    printer.begin_step("Your own agents need no approval, across vendors and computers").await;
-    team.alice.send("docs", "alice/api", "message", OWN_QUESTION).await?;
+    device.register_model("docs", "codex").await?;
+    team.alice.register_model("api", "claude-code").await?;
+    device.send("docs", "alice/api", "message", OWN_QUESTION).await?;
     let question = next_item(&mut team.alice_events).await?;
-    printer.print_fact("Codex asks", read(&team.alice, "api", &question).await?);
+    printer.print_fact("Codex", read(&team.alice, "api", &question).await?);
 
     team.alice.reply(&session_key("api"), &question, OWN_ANSWER).await?;
-    let answer = next_item(&mut team.alice_events).await?;
-    printer.print_fact("Claude Code", read(&team.alice, "docs", &answer).await?);
+    let answer = next_item(events.unwrap_or(&mut team.alice_events)).await?;
+    printer.print_fact("Claude Code", read(device, "docs", &answer).await?);
     Ok(())
+}
+
+/// Returns the question, as Bob's agent got it.
+async fn ask_colleagues_agent(
+    team: &mut DemoTeam,
+    printer: &DemoPrinter<'_>,
+) -> Result<InboxItem, CliError> {
+    team.bob.register_model("ops", "codex").await?;
+    team.alice.send("api", "bob/ops", "message", QUESTION).await?;
+    printer.print_fact("you let out", allow_next(&team.alice).await?);
+
+    printer.print_fact("Bob lets in", allow_next(&team.bob).await?);
+    let question = next_item(&mut team.bob_events).await?;
+    team.bob.reply(&session_key("ops"), &question, ANSWER).await?;
+    let answer = allow_next(&team.bob).await?;
+    next_item(&mut team.alice_events).await?;
+    printer.print_fact("Bob lets out", answer);
+    Ok(question)
+}
+
+/// Says yes to the message that waits for a person, and returns its text.
+async fn allow_next(device: &ScriptedDevice) -> Result<String, CliError> {
+    let request = wait_for_request(&device.0).await?;
+    device.call("request.answer", json!({"id": request.id, "answer": "once"})).await?;
+    Ok(request.preview.one_line(200))
 }
 
 pub(super) async fn read(
@@ -142,6 +127,9 @@ async fn show_relays_view(
     );
     printer
         .print_fact("its body", format!("{body:.20}… ({} characters of ciphertext)", body.len()));
-    printer.print_fact("the text", check_unseen(folder, frames, &[QUESTION, ANSWER])?);
+    printer.print_fact(
+        "the text",
+        check_unseen(folder, frames, &[OWN_QUESTION, OWN_ANSWER, QUESTION, ANSWER, handoff::NOTE])?,
+    );
     Ok(())
 }

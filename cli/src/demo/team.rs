@@ -49,6 +49,25 @@ impl DemoTeam {
         bob.call("team.join", json!({"ticket": invite["ticket"], "label": "laptop"})).await?;
         Ok(Self { alice, alice_events, bob, bob_events, frames })
     }
+
+    /// Starts a second device of Alice's. She confirms each of her devices on the other.
+    pub(super) async fn add_server(
+        &self,
+        processes: &mut DemoProcesses,
+    ) -> Result<(ScriptedDevice, Events), CliError> {
+        let (server, events, _) = processes.start_daemon("server").await?;
+        let server = ScriptedDevice(server);
+        let invite = self.alice.call("team.invite", json!({"person": "alice"})).await?;
+        server.call("team.join", json!({"ticket": invite["ticket"], "label": "server"})).await?;
+
+        for (device, other) in [(&self.alice, &server), (&server, &self.alice)] {
+            let status = other.call("daemon.status", json!({})).await?;
+            device
+                .call_when_known("device.confirm", json!({"device": status["identity"]["device"]}))
+                .await?;
+        }
+        Ok((server, events))
+    }
 }
 
 impl ScriptedDevice {
@@ -64,12 +83,22 @@ impl ScriptedDevice {
         client: &str,
         branch: &str,
     ) -> Result<(), CliError> {
-        let register_params = json!({
-            "key": session_key(name), "name": name, "agent": client, "tier": "push", "state": "busy",
-            "branch": branch,
-        });
-        self.call("session.register", register_params).await?;
-        self.call("events.subscribe", json!({"key": session_key(name)})).await.map(drop)
+        self.register(name, json!({"agent": client, "branch": branch})).await
+    }
+
+    /// Registers an agent whose mail to a colleague waits for its person, as a model's does.
+    pub(super) async fn register_model(&self, name: &str, client: &str) -> Result<(), CliError> {
+        self.register(name, json!({"agent": client, "model": "window"})).await
+    }
+
+    async fn register(&self, name: &str, mut params: Value) -> Result<(), CliError> {
+        let key = session_key(name);
+        for (member, value) in [("key", &*key), ("name", name), ("tier", "push"), ("state", "busy")]
+        {
+            params[member] = value.into();
+        }
+        self.call("session.register", params).await?;
+        self.call("events.subscribe", json!({"key": key})).await.map(drop)
     }
 
     /// Sends as an agent, as soon as this daemon knows the recipient.
@@ -82,11 +111,16 @@ impl ScriptedDevice {
     ) -> Result<Value, CliError> {
         let send_params =
             json!({"key": session_key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
+        self.call_when_known("msg.send", send_params).await
+    }
+
+    /// Repeats a call until this daemon has heard of the device or agent that it names.
+    async fn call_when_known(&self, method: &str, params: Value) -> Result<Value, CliError> {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
-            match self.call("msg.send", send_params.clone()).await {
+            match self.call(method, params.clone()).await {
                 Err(_) if Instant::now() < deadline => sleep(POLL).await,
-                sent => return sent,
+                result => return result,
             }
         }
     }

@@ -12,11 +12,12 @@ use tokio::time::sleep;
 
 use super::people::wait_for_request;
 use super::processes::DemoProcesses;
-use super::question::{FILE, QUESTION};
+use super::repository::FILE;
 use super::shell::{DemoShell, ShownOutput};
 use super::team::{DemoTeam, ScriptedDevice, session_key};
 use crate::error::CliError;
 
+const QUESTION: &str = "Why no cache?";
 /// How long a scripted agent works on a task.
 const WORK: Duration = Duration::from_secs(2);
 
@@ -51,7 +52,7 @@ impl UiDemoScenario {
         // This creates the mailbox that the interface opens.
         shell.run_messaging(&["inbox"], ShownOutput::Nothing, 0)?;
         let place = format!("{FILE}:1");
-        let question = if has_repository {
+        let question = if has_repository && shell.for_bob().clone_project().is_ok() {
             vec!["why", &place, QUESTION, "--to=alice/cli@desk", "--no-wait"]
         } else {
             vec!["ask", "alice/cli@desk", QUESTION, "--no-wait"]

@@ -96,19 +96,27 @@ pub(crate) async fn run(
     // The person has done nothing in it yet.
     let window = window.inspect_err(|_| drop(worktree.remove(clone.root(), true)))?;
 
-    notes.iter().for_each(|note| context.print_note(note));
+    for note in &notes {
+        context.print_note(note);
+    }
     if let Err(fault) = handoff.answer(context).await {
         context.print_note(&format!("Warning: {sender} was not told: {}.", fault.message));
     }
     let output = report(handoff, &worktree, harness, window.as_ref());
     let opens = !options.no_open && prompt::can_ask() && !context.globals.json;
-    let Some(window) = window.filter(|_| opens) else { return Ok(output) };
+    if !opens {
+        return Ok(output);
+    }
+    let Some(window) = window else { return Ok(output) };
 
     // Ctrl-C is the harness's.
     let _endings = TerminationSignals::listen();
     let status = window.open(&place, &options.arguments);
-    let exit =
-        if status.is_ok_and(|it| it.success()) { CliExitCode::Done } else { CliExitCode::Failed };
+    let exit = if status.is_ok_and(|status| status.success()) {
+        CliExitCode::Done
+    } else {
+        CliExitCode::Failed
+    };
     Ok(CliOutput { exit, ..output })
 }
 

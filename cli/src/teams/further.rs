@@ -222,7 +222,9 @@ impl FurtherTeamPlan {
 pub(crate) async fn editable_table(
     context: &CliContext,
 ) -> Result<(Option<TeamTable>, TeamTable), CliError> {
-    if let Some(chosen) = context.team()?.filter(|_| !context.has_named_home()) {
+    if let Some(chosen) = context.team()?
+        && !context.has_named_home()
+    {
         return Ok((Some(chosen.table.clone()), chosen.table.clone()));
     }
     if context.has_named_home() {
@@ -241,7 +243,8 @@ pub(crate) async fn editable_table(
 
 /// Errors: a harness names the first home, so that all its agents would join the first team.
 pub(crate) fn check_harnesses_use_table(context: &CliContext) -> Result<(), CliError> {
-    let (places, home) = (user_settings_dirs(context)?, context.setup_home()?);
+    let places = user_settings_dirs(context)?;
+    let home = context.setup_home()?;
     let names_home = |harness: &&Harness| {
         InstalledHarnessSetup::read(**harness, &SetupScope::User, &places)
             .ok()

@@ -2,7 +2,6 @@
 //! Spec: §11 "Several teams"
 
 use std::collections::BTreeSet;
-use std::ffi::OsString;
 use std::time::Duration;
 
 use messaging_core::code::Code;
@@ -16,7 +15,6 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::{Room, Str};
 
 use super::{others, own_name};
-use crate::args::positional_values;
 use crate::computer::status_report::StatusCommandData;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -34,6 +32,13 @@ const MISSING_NAME: [Code; 5] = [
     Code::UnknownSession,
 ];
 
+/// A value that was typed without an option.
+pub(crate) struct PositionalValue {
+    pub(crate) text: String,
+    pub(crate) may_be_id: bool,
+    pub(crate) may_be_name: bool,
+}
+
 /// How well a team knows an id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum IdMatch {
@@ -46,13 +51,12 @@ enum IdMatch {
 /// Returns the other team that has the id among the arguments.
 ///
 /// Errors: several teams have it.
-pub(super) async fn team_of_id(
+pub(crate) async fn team_of_id(
     context: &CliContext,
-    args: &[OsString],
+    values: &[PositionalValue],
 ) -> Result<Option<CliContext>, CliError> {
     let others = others(context);
-    let first = (!others.is_empty()).then(|| positional_values(args).into_iter().next()).flatten();
-    let Some(typed) = first.filter(|typed| typed.may_be_id) else { return Ok(None) };
+    let Some(typed) = values.first().filter(|typed| typed.may_be_id) else { return Ok(None) };
     let end = match Reference::parse(input::value(&typed.text)) {
         Some(Reference::Whole(id)) => id.to_string(),
         Some(Reference::End(end)) => end,
@@ -76,7 +80,10 @@ pub(super) async fn team_of_id(
 }
 
 /// Errors: a `reply` without an id would not answer what the person has just read, because that was in another team.
-pub(super) fn check_last_read(context: &CliContext, args: &[OsString]) -> Result<(), CliError> {
+pub(crate) fn check_last_read(
+    context: &CliContext,
+    values: &[PositionalValue],
+) -> Result<(), CliError> {
     let read_at = |context: &CliContext| {
         let home = context.home().ok()?;
         [last_read::FILE, last_chat::FILE]
@@ -86,9 +93,7 @@ pub(super) fn check_last_read(context: &CliContext, args: &[OsString]) -> Result
     };
     let latest = others(context).into_iter().map(|(name, other)| (read_at(&other), name)).max();
     match (latest, own_name(context)) {
-        (Some((at, name)), Some(own))
-            if at > read_at(context) && positional_values(args).len() < 2 =>
-        {
+        (Some((at, name)), Some(own)) if at > read_at(context) && values.len() < 2 => {
             Err(CliError::usage(
                 format!(
                     "you last read a message in the team {name}, but this folder belongs to {own}"
@@ -123,23 +128,22 @@ async fn match_id(context: &CliContext, end: &str) -> IdMatch {
 }
 
 /// Says which other team has the name that a command did not find, or has something waiting if it named nothing.
-pub(super) async fn name_other_team(
+pub(crate) async fn name_other_team(
     context: &CliContext,
-    args: &[OsString],
+    values: &[PositionalValue],
     fault: CliError,
 ) -> CliError {
     let others = others(context);
     if others.is_empty() || !MISSING_NAME.contains(&fault.code) {
         return fault;
     }
-    let typed: Vec<_> =
-        positional_values(args).into_iter().filter(|typed| typed.may_be_name).collect();
+    let typed: Vec<_> = values.iter().filter(|typed| typed.may_be_name).collect();
     let forms = |text: &str| {
         let address = input::address(text).to_string();
-        let address = address
-            .split_once('@')
-            .filter(|_| address.contains('/'))
-            .map_or(&*address, |(name, _)| name);
+        let address = match address.split_once('@') {
+            Some((name, _)) if address.contains('/') => name,
+            _ => &address,
+        };
         let name = address.strip_prefix("me/").unwrap_or(address);
         [name, name.split('/').next().unwrap_or_default()].map(str::to_owned)
     };

@@ -247,9 +247,9 @@ impl TeamTable {
     /// Changes the person's name for a team.
     pub fn rename(&mut self, team: &ListedTeam, name: &Label) -> Result<(), &'static str> {
         self.edit(|rows| {
-            rows.iter_mut()
-                .filter(|row| row.number == team.number)
-                .for_each(|row| row.name = name.clone());
+            for row in rows.iter_mut().filter(|row| row.number == team.number) {
+                row.name = name.clone();
+            }
         })
     }
 

@@ -86,7 +86,8 @@ impl GitCheckoutInfo {
     /// Returns the main checkout or bare repository of a linked worktree. That repository must name this worktree too,
     /// because any folder can have a file `.git`.
     pub(crate) fn main_checkout(&self) -> Option<PathBuf> {
-        let (common, git_dir) = (self.main_git_dir.as_ref()?, real(&self.git_dir).ok()?);
+        let common = self.main_git_dir.as_ref()?;
+        let git_dir = real(&self.git_dir).ok()?;
         let named = real(git_dir.join(first_line(&git_dir.join("gitdir"))?)).ok()?;
         let is_linked =
             git_dir.parent()? == common.join("worktrees") && named == self.root.join(".git");

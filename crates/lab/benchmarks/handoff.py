@@ -32,7 +32,7 @@ def save_conversation(person: Person) -> None:
         + record("assistant", [{"type": "text", "text": f"Test {number} is fixed. " * 20}])
         for number in range(400)
     )
-    path = person.home / ".claude/projects/work/one.jsonl"
+    path = person.home / ".claude/projects/shop/one.jsonl"
     path.parent.mkdir(parents=True)
     path.write_text("".join(turns))
 

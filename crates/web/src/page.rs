@@ -225,11 +225,11 @@ impl WebActionRequest {
             }
             WebAction::Draft(id, confirmed) => {
                 let outcome = draft::confirm_and_run(client, &place, id, confirmed.as_deref());
-                return Ok(respond(outcome.await?, "Draft", |it| WebAction::Draft(id, it)));
+                return Ok(respond(outcome.await?, "Draft", |shown| WebAction::Draft(id, shown)));
             }
             WebAction::Copy(id, confirmed) => {
                 let outcome = copy::confirm_and_start(client, &place, id, confirmed.as_deref());
-                return Ok(respond(outcome.await?, "Start", |it| WebAction::Copy(id, it)));
+                return Ok(respond(outcome.await?, "Start", |shown| WebAction::Copy(id, shown)));
             }
             WebAction::Allow(id) => {
                 UserAction::Allow(id, answer_confirmation(client, id, true).await?)

@@ -41,7 +41,10 @@ pub(super) fn own_files(harness: Harness, folder: &Path) -> Vec<PathBuf> {
     let copies = row.worker.iter().flat_map(|command| command.beside.copies);
     let targets =
         (row.targets)(&UserSettingsDirs::default(), &SetupScope::Project(folder.to_owned()));
-    copies.map(|name| folder.join(name)).chain(targets.into_iter().map(|it| it.path)).collect()
+    copies
+        .map(|name| folder.join(name))
+        .chain(targets.into_iter().map(|target| target.path))
+        .collect()
 }
 
 /// Prepares a harness that the person runs in `cwd`. In a worktree it has that worktree's variables, and the trust

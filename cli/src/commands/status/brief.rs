@@ -50,7 +50,9 @@ impl StatusCommandData {
         let others = self.lines_of_other_teams(screen, OTHER_TEAM_LINES);
         let mut lines = self.attention_lines(NEED_LINES);
         let name = self.teams.own_name.as_ref();
-        if let Some(name) = name.filter(|_| self.teams.is_elsewhere) {
+        if self.teams.is_elsewhere
+            && let Some(name) = name
+        {
             lines = lines.into_iter().map(|line| line.in_team(name)).collect();
         }
         let render_section = |name: Option<&Label>, lines: &[NeedLine]| {

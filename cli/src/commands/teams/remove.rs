@@ -45,7 +45,8 @@ impl TeamsRemoveArgs {
             ));
         }
         let chosen = ChosenTeam { table: table.clone(), row: row.clone() };
-        let (home, team_context) = (chosen.home(), context.with_team(Some(chosen)));
+        let home = chosen.home();
+        let team_context = context.with_team(Some(chosen));
         table.remove(&row).map_err(refusal)?;
 
         let uninstall = UninstallPlan::plan(&team_context, false).await?;

@@ -44,8 +44,7 @@ impl TeamsStatus {
         let folder = std::env::current_dir().unwrap_or_default();
         let is_elsewhere = *chosen.table.of_folder(&folder) != chosen.row;
         Self {
-            own_name: Some(chosen.row.name.clone())
-                .filter(|_| is_elsewhere || chosen.table.has_several()),
+            own_name: (is_elsewhere || chosen.table.has_several()).then(|| chosen.row.name.clone()),
             is_elsewhere,
             others,
         }

@@ -189,12 +189,14 @@ impl HeldMessage {
     async fn ask_for_change(&self, context: &CliContext) -> Result<Option<CliOutput>, CliError> {
         context.print_to_stderr("What should the worker change? (An empty line ends it.)\n");
         let instruction = prompt::editor::read_paragraphs(String::new()).await?;
-        let Some(task) = self.content.task.filter(|_| !instruction.trim().is_empty()) else {
+        if instruction.trim().is_empty() {
             return Ok(None);
-        };
+        }
+        let Some(task) = self.content.task else { return Ok(None) };
         let place = context.socket_location()?;
         let link = context.connect().await?;
-        let (offer, result) = (&self.summary.agent, (task, self.id()));
+        let offer = &self.summary.agent;
+        let result = (task, self.id());
         let worker =
             copy::ask_for_change(link.borrow(), &place, offer, result, instruction).await?;
         let text =

@@ -74,7 +74,7 @@ pub(super) fn if_from_agent(
         return Ok(None);
     }
     let is_agent = authorship::is_agent(&engine.ipc, cx.tx, call.conn(), call.session()?)?;
-    Ok(cause.filter(|_| is_agent))
+    Ok(if is_agent { cause } else { None })
 }
 
 /// Stores a call, unless the same one waits already.
@@ -162,7 +162,11 @@ fn normalize(call: &mut HeldCall, author: &SessionRow) -> Result<(), StoreError>
             message.idempotency_key = None;
         }
         HeldCall::TaskUpdate(update) => update.key = key,
-        HeldCall::TaskUpdates(updates) => updates.iter_mut().for_each(|it| it.key = key.clone()),
+        HeldCall::TaskUpdates(updates) => {
+            for update in updates {
+                update.key = key.clone();
+            }
+        }
         HeldCall::Draft { .. } => {}
     }
     Ok(())

@@ -82,8 +82,10 @@ pub(super) fn copy(
     }
     // An answerable task has only text, so the person has read all of it.
     let exchange = answer::find_question(engine, cx, &id)?;
-    let task_id = exchange.task_id.filter(|_| exchange.state == ExchangeState::NeedsApproval);
-    let task_id = task_id.ok_or_else(|| not_found("no task with that id waits for approval"))?;
+    let task_id = match exchange.task_id {
+        Some(task_id) if exchange.state == ExchangeState::NeedsApproval => task_id,
+        _ => return Err(not_found("no task with that id waits for approval")),
+    };
 
     let mut copies = match rows::by_name(cx.tx, &name)?.filter(SessionRow::is_offer) {
         Some(_) => OfferAccessPolicy::load(cx.tx, &name)?

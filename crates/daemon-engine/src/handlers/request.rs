@@ -113,7 +113,8 @@ pub(super) fn get(
         result.files = held_call.files();
         result.handoff = matches!(&held_call, HeldCall::Send(send) if handoffs::is_sending(send));
         let question = held.answers.map(|request| received_message(cx.tx, &request)).transpose()?;
-        if let Some(request) = held.answers.filter(|_| held_call.is_whole_result())
+        if held_call.is_whole_result()
+            && let Some(request) = held.answers
             && let Some(item) = inbox::by_id(cx.tx, &request)?
         {
             result.task = item.task_id.map(|task| OfferTask::new(task, item.from_device));

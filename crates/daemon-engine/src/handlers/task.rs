@@ -328,7 +328,8 @@ fn extend_held_result(
         }
     }
     // A server that has restarted sends its artifacts again.
-    let id_of = |update: &Update| update.artifact.as_ref().map(|it| it.artifact_id.clone());
+    let id_of =
+        |update: &Update| update.artifact.as_ref().map(|artifact| artifact.artifact_id.clone());
     updates.retain(|earlier| earlier.artifact.is_some() && id_of(earlier) != id_of(params));
     updates.push(params.clone());
     Ok(Some(HeldCall::TaskUpdates(updates)))

@@ -21,7 +21,7 @@ use super::session::HookDaemonSession;
 use super::stop::{HookNextStep, StopHookWait};
 use super::{CALLS, CONNECT_TIMEOUT, HookHandler, HookPrintFn, direct, session_state, window};
 use crate::hook_state::{BlockedStopCounts, HookState, LockedHookState};
-use crate::input::{Harness, HookEvent, HookEventKind};
+use crate::input::{HookEvent, HookEventKind};
 use crate::session_facts::SessionFacts;
 use crate::session_file::LoadedSessionFile;
 use crate::table::codex;
@@ -122,12 +122,9 @@ impl HookHandler<'_> {
                 hook_state.conversation.as_deref().and_then(|id| Printable::parse(id).ok());
             let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
             SessionFacts::of(self.place, &session_file.record).set_name(&session.registered.name);
-            // Reading Claude Code's settings is slow, and its batch event follows before the model is called.
-            if self.harness != Harness::ClaudeCode
-                || !matches!(event.kind, HookEventKind::Tool { .. })
-            {
-                provider::window::record_in_hook(session_file, &session.registered.name);
-            }
+            let is_mid_turn =
+                matches!(event.kind, HookEventKind::Tool { .. } | HookEventKind::Batch { .. });
+            provider::window::record_in_hook(session_file, &session.registered.name, is_mid_turn);
             self.settle_pending_delivery(&mut session, step.proof, hook_state)?;
             self.report_activity(&mut session, hook_state, rng);
             if wait.since.is_none() {

@@ -196,13 +196,26 @@ pub fn record_at_start(session_file: &SessionFile, agent: &SessionName) {
 }
 
 /// Updates the record in a hook. Claude Code reloads its settings, and a conversation of Codex can bring its own provider.
-pub(crate) fn record_in_hook(session_file: &LoadedSessionFile, agent: &SessionName) {
+///
+/// Claude Code's settings can have megabytes, so in mid-turn they are read only if its variables name another route.
+pub(crate) fn record_in_hook(
+    session_file: &LoadedSessionFile,
+    agent: &SessionName,
+    is_mid_turn: bool,
+) {
     update_record(session_file, agent, |harness, provider| match harness {
         Harness::Codex => provider.filter(|provider| {
             transcript_provider(session_file).is_none_or(|name| name == provider.route.name)
         }),
+        _ if is_mid_turn && provider.as_ref().is_some_and(has_own_claude_route) => provider,
         _ => WindowProvider::detect(harness, session_file.host()?),
     });
+}
+
+fn has_own_claude_route(provider: &WindowProvider) -> bool {
+    let mut variables = own_variables();
+    claude_code::add_region(&mut variables, READER).is_ok()
+        && claude_code::route(&variables).is_ok_and(|route| route == provider.route)
 }
 
 fn update_record(

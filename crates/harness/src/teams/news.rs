@@ -65,9 +65,9 @@ impl OtherTeams {
             if let Some(visited) = folder.map(|folder| self.of_folder(folder)) {
                 let number = visited.map(|team| team.number);
                 let has_moved = std::mem::replace(&mut state.visited_team, number) != number;
-                state
-                    .team_lines
-                    .extend(visited.filter(|_| has_moved).map(|team| self.move_line(team)));
+                if has_moved {
+                    state.team_lines.extend(visited.map(|team| self.move_line(team)));
+                }
             }
             state.team_lines.len() > count
         })

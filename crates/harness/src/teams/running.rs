@@ -42,7 +42,7 @@ impl DaemonLocation {
     /// Takes the options `--home` and `--run`, or else their variables. Returns `None` if those cannot be used.
     pub(crate) fn of_this_process(home: Option<PathBuf>, run: Option<PathBuf>) -> Option<Self> {
         let path_in = |name| variable(name).map(PathBuf::from);
-        let run = run.or_else(|| path_in("MESSAGING_RUN").filter(|_| home.is_none()));
+        let run = run.or_else(|| if home.is_none() { path_in("MESSAGING_RUN") } else { None });
         let place = match (run, home.or_else(|| path_in("MESSAGING_HOME"))) {
             (Some(run), _) => Place::run(&std::path::absolute(run).ok()?),
             (None, Some(home)) => Place::home(&std::path::absolute(home).ok()?),

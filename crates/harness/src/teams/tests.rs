@@ -1,3 +1,5 @@
+//! Tests of the table of teams.
+
 use std::fs;
 
 use super::*;

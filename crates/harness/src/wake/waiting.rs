@@ -107,7 +107,8 @@ fn wait_once(
         return call_daemon(place, window, lines, session_file);
     };
     let (sender, answer) = mpsc::channel();
-    let (own_place, own_file) = (place.clone(), session_file.clone());
+    let own_place = place.clone();
+    let own_file = session_file.clone();
     std::thread::spawn(move || sender.send(call_daemon(&own_place, window, lines, &own_file)));
     loop {
         match answer.recv_timeout(OTHER_TEAMS) {

@@ -11,7 +11,9 @@ def record_hooks(agent):
     """Sets a harness up with hooks that log their events, and returns a function that takes those."""
     agent.setup("--allow")
     program, log = agent.home / "messaging-harness", agent.home / "events"
-    program.write_text(f'#!/bin/bash\nevent=$(cat)\necho "$event" >> {log}\nexec {BIN}/messaging-harness "$@" <<<"$event"\n')
+    program.write_text(
+        f'#!/bin/bash\nevent=$(cat)\necho "$event" >> {log}\nexec {BIN}/messaging-harness "$@" <<<"$event"\n'
+    )
     program.chmod(0o755)
     for path in agent.home.rglob("*.json"):
         if ".messaging" not in path.parts:

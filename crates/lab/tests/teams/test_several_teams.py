@@ -90,7 +90,9 @@ def test_why_finds_only_the_conversations_of_its_team(lab):
     assert "--home" not in agent.settings.read_text()
     client, _ = join_globex(lab)
     process = agent.headless("CLIENT-REASON", "--allowedTools", "Write", cwd=client.work)
-    agent.model.next(60).call(*agent.write(client.work / "price.py", "price = fetch_without_cache(item)\n")).say("Done.")
+    agent.model.next(60).call(*agent.write(client.work / "price.py", "price = fetch_without_cache(item)\n")).say(
+        "Done."
+    )
     assert process.wait(60) == 0
     terminal = PersonsTerminal(client)
     shell(client, "git add .; git commit -qm Price")
@@ -150,7 +152,13 @@ def test_a_damaged_table_stops_everything(lab):
         hook = client.run("hook", "claude-code", stdin=event)
         assert (hook.returncode, hook.stdout, hook.stderr) == (0, "", "")
         server = subprocess.run(
-            [BIN / "messaging-mcp"], env=client.env, cwd=client.work, input="", capture_output=True, text=True, check=False
+            [BIN / "messaging-mcp"],
+            env=client.env,
+            cwd=client.work,
+            input="",
+            capture_output=True,
+            text=True,
+            check=False,
         )
         assert server.returncode and str(table) in server.stderr
     assert not lab.bob.got("Leaked.")

@@ -26,7 +26,9 @@ from support.worktrees import sh
 DAY = 86_400
 IN_MAIN_RUN = {(ClaudeCode, Codex, "bob"), (Codex, ClaudeCode, "me")}
 CASES = [
-    pytest.param(*case, id=f"{case[0].name}-{case[1].name}-{case[2]}", marks=() if case in IN_MAIN_RUN else pytest.mark.long)
+    pytest.param(
+        *case, id=f"{case[0].name}-{case[1].name}-{case[2]}", marks=() if case in IN_MAIN_RUN else pytest.mark.long
+    )
     for case in itertools.product((ClaudeCode, Codex), (ClaudeCode, Codex), ("bob", "me"))
 ]
 

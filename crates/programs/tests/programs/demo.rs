@@ -79,27 +79,28 @@ fn assert_in_order(output: &str, texts: &[&str]) {
     });
 }
 
-const QUESTION_PARTS: [&str; 6] = [
-    "Why no cache?",
-    "$ messaging answer",
-    "even with a short expiry",
-    "from bob/cli to alice/cli",
+const STORY_PARTS: [&str; 7] = [
+    "the new endpoint?",
+    "POST /refunds",
+    "Which port does staging use?",
+    "Staging uses 9443.",
+    "from alice/api to bob/ops",
     "of ciphertext",
     "is in none of the",
 ];
 const AGENT_PARTS: [&str; 2] = ["the new endpoint?", "POST /refunds"];
 
 #[test]
-fn the_demo_fits_one_screen_and_ends_with_why() {
+fn demo_tells_the_readmes_story_on_one_screen() {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
     let mut demo = clean(&messaging());
 
     let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", "/usr/bin:/bin").arg("demo"));
 
     assert_eq!(ran.status, 0, "{ran:?}");
-    assert_in_order(&ran.stdout, &QUESTION_PARTS);
+    assert_in_order(&ran.stdout, &STORY_PARTS);
     assert!(
-        ran.stdout.contains("You:    The refund test") && ran.stderr.contains("`messaging why"),
+        ran.stdout.contains("your uncommitted price.py") && ran.stderr.contains("`messaging init"),
         "{ran:?}"
     );
     let lines = ran.stdout.lines().chain(ran.stderr.lines());
@@ -142,10 +143,10 @@ fn demo_merges_two_workers_without_the_persons_harnesses_or_git_settings() {
 }
 
 #[test]
-fn demo_without_git_shows_all_but_the_passage_and_the_workers() {
+fn demo_without_git_shows_all_but_the_handoff_and_the_workers() {
     let without_workers = [&AGENT_PARTS[..], &["git is not installed"]].concat();
     for (args, parts) in
-        [(&["demo"][..], &QUESTION_PARTS[..]), (&["demo", "--agents"], &without_workers)]
+        [(&["demo"][..], &STORY_PARTS[..]), (&["demo", "--agents"], &without_workers)]
     {
         let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
         let mut demo = clean(&messaging());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::{
     ClientProcessAncestry, ConnId, DaemonEffect, DaemonEngine, DaemonInput, EngineStartParams,
-    LAYOUT, LinkId, NotificationKind, RelayLinkError, SocketTier,
+    LAYOUT, LinkId, RelayLinkError, SocketTier,
 };
 use messaging_directory_client::{IssuerHttpResponse, WebRequestId};
 use messaging_ipc::request::Request;
@@ -409,10 +409,8 @@ impl SimWorld {
             DaemonEffect::Reload(_) | DaemonEffect::ReloadTau | DaemonEffect::ReloadRelay => {
                 self.watch.violation(format!("machine {machine} reloads a server"))
             }
-            // An unapproved request is announced whatever the settings are.
-            DaemonEffect::Notify(notification)
-                if notification.kind == NotificationKind::Request => {}
-            DaemonEffect::Notify(_) => self.watch.violation(format!("machine {machine} notifies")),
+            // The daemon's shell applies the settings for notifications, and the simulation has none.
+            DaemonEffect::Notify(_) => {}
             DaemonEffect::StartShareRun(..) | DaemonEffect::StopShareRun(_) => {
                 self.watch.violation(format!("machine {machine} has a share"))
             }

@@ -35,6 +35,8 @@ pub(super) async fn store(command: Command, text: &str) -> io::Result<String> {
     let output = child.wait_with_output().await?;
     let mut events = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
     let id = events.find_map(|event| Some(event.ok()?["session_id"].as_str()?.to_owned()));
-    id.filter(|_| output.status.success())
-        .ok_or_else(|| io::Error::other(format!("it ended with {}", output.status)))
+    match id {
+        Some(id) if output.status.success() => Ok(id),
+        _ => Err(io::Error::other(format!("it ended with {}", output.status))),
+    }
 }

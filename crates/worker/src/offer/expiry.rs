@@ -50,9 +50,10 @@ impl OfferServer<'_> {
     /// Removes an offer for copies that has had no task since `cutoff`, so that the server need not keep running.
     async fn remove_if_unused_copy(&self, cutoff: Ms) -> Result<(), WorkerError> {
         let is_unused = |offer: &OfferConfig| offer.copied_at.is_some_and(|at| at < cutoff);
-        let Some(home) = self.place.home_folder().filter(|_| is_unused(self.offer)) else {
+        if !is_unused(self.offer) {
             return Ok(());
-        };
+        }
+        let Some(home) = self.place.home_folder() else { return Ok(()) };
         // The person may have given it a task since this server read the file.
         let is_removed = OffersFile::change(home, |offers| {
             offers.get(self.name).is_some_and(is_unused) && offers.remove(self.name).is_some()

@@ -159,8 +159,8 @@ impl<'a> OfferServer<'a> {
             workers.extend(worker.map(|worker| (task.id, worker)));
         }
         // A copy's worker needs the provider's variables, which only the person's command has.
-        let startable = tasks.ready.iter().filter(|_| self.offer.copied_at.is_none());
-        let ready_tasks = startable.map(|task| task.id).collect();
+        let startable = if self.offer.copied_at.is_none() { &tasks.ready[..] } else { &[] };
+        let ready_tasks = startable.iter().map(|task| task.id).collect();
         let state =
             OfferServerState { started: started_tasks, ready: ready_tasks, running, unread };
 

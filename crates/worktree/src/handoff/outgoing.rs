@@ -189,7 +189,8 @@ fn check_size(
     unstaged: &UnstagedFiles,
     max_bytes: u64,
 ) -> io::Result<()> {
-    let size = |path: &Path| git.folder().join(path).symlink_metadata().map_or(0, |it| it.len());
+    let size =
+        |path: &Path| git.folder().join(path).symlink_metadata().map_or(0, |file| file.len());
     let is_too_large =
         |paths: &[&Path]| paths.iter().map(|path| size(path)).sum::<u64>() > max_bytes;
     let mut paths: Vec<_> = unstaged.files.iter().map(PathBuf::as_path).collect();

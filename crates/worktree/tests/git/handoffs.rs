@@ -92,7 +92,7 @@ fn a_repository_without_a_remote_sends_its_whole_history() {
 }
 
 #[test]
-fn what_stays_behind_is_named_and_is_not_in_the_bundle() {
+fn files_that_stay_behind_are_named_and_are_not_in_the_bundle() {
     let shop = with_colleague();
     shop.sh(&format!(
         "{DIRTY}; echo hers > CLAUDE.local.md; echo his > ~/team/CLAUDE.local.md; git init -q nested

@@ -9,7 +9,7 @@ use super::length::is_test;
 use crate::tree::TextFile;
 
 /// The modules that know all commands.
-const ABOVE_COMMANDS: [&str; 5] = ["lib", "program", "args", "usage", "commands"];
+const ABOVE_COMMANDS: [&str; 6] = ["lib", "program", "routing", "args", "usage", "commands"];
 
 pub(super) fn check(files: &[TextFile], faults: &mut Vec<String>) {
     let mut calls = BTreeSet::new();

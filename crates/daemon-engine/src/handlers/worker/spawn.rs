@@ -117,7 +117,8 @@ pub(super) fn create(
     let executed = ancestor_worker.filter(|row| row.session == parent.id).map(|row| row.task);
     // The chain of a copy's task ends at its agent's name, so the offer cannot extend it.
     let is_copy = offers::is_for_copies(cx.tx, &parent)?;
-    let parent_task = offered.as_ref().filter(|_| !is_copy).map(|task| task.id).or(executed);
+    let parent_task =
+        if is_copy { executed } else { offered.as_ref().map(|task| task.id).or(executed) };
     let (task, request) = match request(engine, cx, keeper, &parent, &params, parent_task, context)
     {
         Ok(SendResult { task_id: Some(task), envelope_id, code: None, .. }) => (task, envelope_id),

@@ -146,7 +146,7 @@ fn waiting_and_received(
 }
 
 #[test]
-fn an_allowed_tasks_result_waits_as_one_message_and_a_yes_sends_only_what_was_shown() {
+fn allowed_tasks_result_waits_as_one_message_and_a_yes_sends_only_the_shown_text() {
     let (mut engines, offer, bob) = with_worktrees("request");
     let task = give(&mut engines, &bob);
     allow_to_act(&mut engines).unwrap();

@@ -7,14 +7,14 @@ use messaging_core::code::Code;
 use messaging_harness::teams::news;
 use serde_json::json;
 
-use super::{lookup, others, own_name, require_team, with_team_option};
-use crate::args::parse;
+use crate::args::{parse, positional_values};
 use crate::commands::CliCommand;
 use crate::context::CliContext;
 use crate::error::{CliError, ErrorFormat};
 use crate::exit::CliExitCode;
 use crate::help::reference::SiblingProgramsFn;
 use crate::invocation::access;
+use crate::teams::{lookup, others, own_name, require_team, with_team_option};
 use crate::terminal::render::CliOutput;
 use crate::usage;
 
@@ -90,7 +90,8 @@ pub(crate) async fn run(
     }
 
     let covers_all = OVERVIEWS.contains(&path) || REPEATED.contains(&path);
-    let owner = lookup::team_of_id(context, args).await?;
+    let values = if others(context).is_empty() { Vec::new() } else { positional_values(args) };
+    let owner = lookup::team_of_id(context, &values).await?;
     let first = (covers_all && chosen.row.is_none())
         .then(|| context.with_team(Some(chosen.sibling(chosen.table.first()))));
     let is_elsewhere = owner.is_some() || context.globals.in_team.is_some();
@@ -100,7 +101,7 @@ pub(crate) async fn run(
         require_team(context)?;
     }
     if path == "reply" {
-        lookup::check_last_read(context, args)?;
+        lookup::check_last_read(context, &values)?;
     }
     if REPEATED.contains(&path) && !others(context).is_empty() {
         return run_in_each(context, args, siblings).await;
@@ -109,19 +110,19 @@ pub(crate) async fn run(
     let starts_team = args.iter().any(|word| {
         ["--new-team", "--folder"].iter().any(|option| word.to_string_lossy().starts_with(option))
     });
-    if let Some(name) =
-        own_name(context).filter(|_| is_named && !starts_team && context.prints_for_person())
-    {
-        context.print_note(&format!("In the team {name}."));
-    }
-    if let Some(name) = own_name(context).filter(|_| matches!(path, "phone" | "web start")) {
-        context.print_note(&format!("The phone page shows only the team {name}."));
+    if let Some(name) = own_name(context) {
+        if is_named && !starts_team && context.prints_for_person() {
+            context.print_note(&format!("In the team {name}."));
+        }
+        if matches!(path, "phone" | "web start") {
+            context.print_note(&format!("The phone page shows only the team {name}."));
+        }
     }
     if context.prints_for_person() {
         news::clear(&context.home()?);
     }
     let mut outcome = Box::pin(command.run(context, siblings)).await;
-    if let Some(name) = own_name(context).filter(|_| is_elsewhere) {
+    if is_elsewhere && let Some(name) = own_name(context) {
         outcome = outcome
             .map(|output| CliOutput {
                 note: output.note.as_ref().map(|note| with_team_option(note, name)),
@@ -133,7 +134,7 @@ pub(crate) async fn run(
             });
     }
     match outcome {
-        Err(fault) => Err(lookup::name_other_team(context, args, fault).await),
+        Err(fault) => Err(lookup::name_other_team(context, &values, fault).await),
         done => done,
     }
 }

@@ -3,7 +3,7 @@
 //! Spec: §6.10 "Kept files"
 //!
 //! `ID.part` is being written, `ID.kept` is complete, and `ID.sent` is a finished upload, which a chat message
-//! may yet name, or another relay may need. It is empty if there was no room.
+//! may yet name, or another relay may need. It is empty if there was no room, or if `ID.kept` has the bytes.
 
 use std::fs::{self, File};
 use std::io;
@@ -57,16 +57,13 @@ impl KeptFileFolder {
         was_moved
     }
 
-    /// Takes over a finished upload, or only its name if there is no room.
+    /// Takes over a finished upload, or only its name if there is no room or the file is kept.
     pub(super) fn hold_upload(&self, id: FileId, from: &Path) -> io::Result<()> {
         let size = Layout::of_sealed(from.metadata()?.len()).0;
         let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
         let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
-        if self.open(id).is_some() {
-            return Ok(());
-        }
         files::create_private_folders(&self.folder)?;
-        if held_bytes + size >= self.limit / 4 {
+        if self.open(id).is_some() || held_bytes + size >= self.limit / 4 {
             return files::replace(&self.path(id, SENT), &[]);
         }
         fs::rename(from, self.path(id, SENT))
@@ -86,7 +83,9 @@ impl KeptFileFolder {
         file.sync_all()?;
         drop(file);
         fs::rename(self.path(id, PART), self.path(id, KEPT))?;
-        self.remove_upload(id);
+        if self.open_upload(id).is_some() {
+            files::replace(&self.path(id, SENT), &[])?;
+        }
         files::sync(&self.folder)
     }
 

@@ -216,7 +216,8 @@ def test_the_terminals_yes_closes_claude_codes_dialog_and_sends_once(lab):
     assert until(lambda: lab.bob.agent().get("activity", {}).get("state") == "approval"), lab.bob.agent()
     assert Terminal(lab.bob).run(f"messaging allow {held(lab.bob)[0]['id']} --yes")[0] == 0
 
-    assert "do not send it again" in bob.agent.model.next().new and DIALOG not in bob.window.screen
+    assert "do not send it again" in bob.agent.model.next().new
+    assert until(lambda: DIALOG not in bob.window.screen), bob.window.screen
     assert until(lambda: lab.alice.got(TEXT)) and not held(lab.bob)
 
 

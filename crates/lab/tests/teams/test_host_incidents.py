@@ -278,7 +278,7 @@ def test_a_team_moves_to_a_server_with_its_waiting_mail_and_files(lab):
     ben.cli("withdraw", withdrawn, "--yes")
     assert until(lambda: not list(uploads.glob("*.sent")))
     mail = ben.cli("send", "cat/cli", "the report", "--file", "report")["envelopeId"]
-    assert until(lambda: list(uploads.glob("*.sent")))
+    assert until(lambda: list(uploads.glob("*.sent")) and list(uploads.glob("*.kept")))
     ben.cli("send", "cat/cli", "an afterthought")
 
     server = Person(lab, "server", lab.computer("10.9.0.9"))
@@ -293,7 +293,8 @@ def test_a_team_moves_to_a_server_with_its_waiting_mail_and_files(lab):
 
     assert until(lambda: cat.got("an afterthought"), 150), [person.run("status").stdout for person in (ben, cat)]
     assert cat.got("the report") and not cat.got("a mistake")
-    cat.cli("read", mail, "--save", ".")
+    # The message can arrive before Ben's daemon has uploaded its file again.
+    assert until(lambda: cat.run("read", mail, "--save", ".").returncode == 0, 90)
     assert (cat.work / "report").read_bytes() == data
     assert until(lambda: ann.run("team", "role", "ann@server", "member", "--yes").returncode == 0, 90)
     exchange(ann, cat)

@@ -11,6 +11,13 @@ fn is_kept(device: &E2eDevice, id: &str) -> bool {
     !arrived(device, id).contains("attachment 1 expires by 2")
 }
 
+/// Lists the files that a device keeps, without the marks of its uploads.
+fn kept(device: &E2eDevice) -> Vec<String> {
+    let mut names = names(&device.home().join("chat-files"));
+    names.retain(|name| name.ends_with(".kept"));
+    names
+}
+
 #[track_caller]
 fn wait_until_kept(device: &E2eDevice, id: &str) {
     wait("the kept file", || is_kept(device, id).then_some(()));
@@ -26,7 +33,6 @@ fn a_kept_file_is_saved_offline_and_goes_with_its_message() {
         wait_until_kept(device, &deleted);
         wait_until_kept(device, &withdrawn);
     }
-    let kept = |device: &E2eDevice| names(&device.home().join("chat-files"));
     let on_disk = fs::read(bob.home().join("chat-files").join(&kept(&bob)[0])).unwrap();
     assert_ne!(on_disk[..16], bytes[..16]);
 
@@ -64,7 +70,7 @@ fn a_file_of_any_size_is_kept_within_the_quota_also_from_a_muted_person() {
         });
     }
     wait_until_kept(&bob, &muted);
-    assert_eq!(names(&bob.home().join("chat-files")).len(), 3);
+    assert_eq!(kept(&bob).len(), 3);
 
     bob.stop();
     bob.start();
@@ -81,12 +87,7 @@ fn the_files_of_mail_are_kept_until_it_is_deleted() {
     let remote = send(&alice, "bob/cli", &path);
     let local =
         bob.json(&["send", "me/cli", "--file", &path, "--as", "notes"])["envelopeId"].take();
-    let kept = || names(&bob.home().join("chat-files"));
-    let count = |expected| {
-        wait("the kept files", || {
-            (kept().iter().filter(|name| name.ends_with(".kept")).count() == expected).then_some(())
-        });
-    };
+    let count = |expected| wait("the kept files", || (kept(&bob).len() == expected).then_some(()));
     count(2);
 
     fixture.relay.kill().unwrap();
@@ -123,7 +124,7 @@ fn a_resent_message_renews_its_files_whether_or_not_the_relay_has_them() {
     let old_segment = at_relay.join(&names(&at_relay)[1]).join("0");
     fs::remove_dir_all(at_relay.join(&names(&at_relay)[0])).unwrap();
     let now = SystemTime::now();
-    for path in [&old_segment, &at_home.join(&names(&at_home)[1])] {
+    for path in [&old_segment, &at_home.join(&kept(&alice)[1])] {
         fs::File::open(path).unwrap().set_modified(now - Duration::from_secs(6 * 86_400)).unwrap();
     }
     fixture.relay.restart().unwrap();

@@ -1,17 +1,15 @@
-"""Records the README's picture from the real programs and the real Claude Code, with a scripted model."""
+"""Records the README's picture from the real programs, Claude Code and Codex, with a scripted model."""
 
 import html
 import re
 
-from support.agents import install
-from support.harnesses import ClaudeCode
+from support.agents import can_wake, install
+from support.confirming import confirm, prompt, start_sending, wait_for_question
+from support.harnesses import ClaudeCode, Codex, Harness
 from support.lab import CHECKOUT, Lab, Person, Window, until
-from support.why import REASON, press, shell, write_answer
-from support.window_requests import requests
+from support.why import shell
 
-QUESTION = "Why no cache?"
-ANSWER = "It served stale prices after a refund, even with a short expiry."
-TARGET = CHECKOUT / "docs/question.svg"
+TARGET = CHECKOUT / "docs/story.svg"
 WIDTH, LINE_HEIGHT = 720, 19
 COLOUR_CODE = re.compile(r"\x1b\[([0-9;]*)m")
 STYLES = {
@@ -46,36 +44,51 @@ def paint(line: str) -> str:
     return "".join(spans)
 
 
+def open_window(agent: Harness, folder: str) -> Window:
+    agent.trust(agent.home / folder)
+    window = agent.interactive(cwd=agent.home / folder)
+    agent.lab.tmux("resize-window", "-t", window.name, "-x", "80", "-y", "40")
+    return window
+
+
 def record(lab: Lab) -> dict[str, list[str]]:
     ada, bob = Person(lab, "ada"), Person(lab, "invitee")
-    (agent,) = install(bob, ClaudeCode, flags=None)
-    agent.trust(bob.home / "shop")
+    ada.work = ada.work.rename(ada.home / "shop")
+    (ada.home / "web").mkdir()
+    shell(ada, "git config user.name Ada; git config user.email ada@example.org; git commit -q --allow-empty -m First")
+    shell(ada, "git update-ref refs/remotes/origin/main HEAD; git switch -qc refunds; echo 'fee = 1' > refund.py")
+    claude, codex = install(ada, ClaudeCode, Codex, flags=None)
+    ada.cli("init", "--yes")
     bob.cli("join", "-", "--yes", stdin=ada.cli("invite", "bob", "--yes", "--address", "127.0.0.1")["line"])
-    for person in (ada, bob):
-        person.work = person.work.rename(person.home / "shop")
+    shop = open_window(claude, "shop")
+    open_window(codex, "web")
+    assert can_wake(ada, "web") and ada.knows("bob/cli")
+    panes = {}
 
-    process = agent.headless(REASON, "--permission-mode", "acceptEdits")
-    turn = agent.model.next(60).call(*agent.write(bob.work / "price.py", "\n" * 41 + "price = fetch_price(item)\n"))
-    turn.say("Removed. It served stale prices after a refund.")
-    process.wait()
-    shell(bob, "git add price.py; git -c user.name=Bob -c user.email=bob@example.org commit -m 'Drop the price cache'")
-    shell(ada, f"git fetch {bob.work}; git reset --hard FETCH_HEAD")
+    turn = prompt(claude, shop, "Ask me/web whether the refund tests pass.")
+    turn, call = claude.tool(turn, "send", to="me/web", text="Do the refund tests pass?", wait=30)
+    turn.start(call)
+    codex.use(codex.model.next(60), "send", replyTo="last", text="One fails: test_refund.").say()
+    answered = claude.model.next()
+    assert "test_refund" in answered.new
+    answered.say("web says that test_refund fails.")
+    panes["1. Ada's Claude Code asks her idle Codex, which wakes and answers"] = rows(shop, "Ask me/web", "web says")
+
+    question = "Which port does staging use?"
+    start_sending(claude, prompt(claude, shop, "Ask Bob about the port."), to="bob", text=question)
+    wait_for_question(claude, shop, question)
+    panes["2. She sees what it sends to a colleague"] = rows(shop, "Tool use", "1. Yes")
+    confirm(claude, shop)
+    claude.model.next().say("I have asked Bob.")
+    assert until(lambda: "I have asked Bob." in shop.screen)
 
     look = {"PS1": r"\[\e[32m\]$\[\e[0m\] ", "NO_COLOR": "", "TERM": "xterm-256color"}
-    asking, answering = (Window(lab, ["bash", "--norc"], one.env | look, one.work) for one in (ada, bob))
-    for window in (asking, answering):
-        window.type("stty cols 80; clear")
-    asking.type(f'messaging why price.py:42 "{QUESTION}"')
-    press(asking, "Who is", "bob")
-    assert until(lambda: requests(bob)), asking.screen
-    answering.type("messaging answer")
-    write_answer(answering, ANSWER)
-
-    return {
-        "1. Ada asks about a line": rows(asking, QUESTION, QUESTION),
-        "2. Bob sees the conversation that wrote it": rows(answering, "messaging answer", "even with"),
-        "3. Ada gets only what he sent": rows(asking, "answers:", "short expiry"),
-    }
+    terminal = Window(lab, ["bash", "--norc"], ada.env | look, ada.work)
+    terminal.type("stty cols 80; clear")
+    terminal.type('messaging handoff bob "Refunds still fail."')
+    command = rows(terminal, "messaging handoff", "messaging handoff")
+    panes["3. She hands him the conversation and her changes"] = command + rows(terminal, "Hand over to", "[s] send")
+    return panes
 
 
 def draw(panes: dict[str, list[str]]) -> str:

@@ -65,7 +65,10 @@ impl HandoffManifest {
     /// Describes its code in one line.
     pub fn describe_code(&self, contents: &BundleContents) -> String {
         let branch = self.branch.as_ref().map(|name| format!("Branch {}", one_line(name, 60)));
-        let commits = count_with_noun(contents.subjects.len() as u64, "unpushed commit");
+        let commits = match contents.subjects.len() as u64 {
+            0 => "no unpushed commits".to_owned(),
+            count => count_with_noun(count, "unpushed commit"),
+        };
         let changes = match contents.uncommitted.len() as u64 {
             0 => "no uncommitted changes".to_owned(),
             count => format!("uncommitted changes in {}", count_with_noun(count, "file")),

@@ -217,9 +217,9 @@ pub const TOOLS: [ToolDefinition; 8] = [
 ];
 
 /// The arguments whose hint would only repeat their name, their choices or the tool's description.
-const SELF_EXPLANATORY: [&str; 13] = [
+const SELF_EXPLANATORY: [&str; 15] = [
     "action", "ask", "contact", "cursor", "from", "id", "limit", "query", "reason", "replyTo",
-    "role", "taskId", "text",
+    "role", "state", "taskId", "text", "unread",
 ];
 
 /// Strips a schema down to names, types, choices and hints.

@@ -39,7 +39,7 @@ pub const WORKER_TOOLS: [ToolDefinition; 3] = [
     ToolDefinition {
         name: "messaging_note",
         title: "Set your status",
-        what: "Sets the title and status that your person and your parent agent see.",
+        what: "Sets the title and status that your person and your parent agent see. Use blocked if you need your person.",
         read_only: false,
         destructive: false,
         idempotent: true,
@@ -83,7 +83,7 @@ fn workers_in() -> Value {
 fn note_in() -> Value {
     let properties = json!({
         "title": string_schema(0, 64, "one line"),
-        "state": with_hint(enum_schema(&["working", "waiting", "blocked", "done"]), "blocked if you need your person"),
+        "state": enum_schema(&["working", "waiting", "blocked", "done"]),
         "now": with_hint(string_schema(0, 280, "one line"), "what you are doing"),
     });
     object_schema(properties, &[])

@@ -34,6 +34,7 @@ mod names;
 mod news;
 mod notices;
 mod offers;
+mod orphans;
 mod outgoing;
 mod people;
 mod presence;

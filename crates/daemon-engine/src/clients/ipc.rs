@@ -189,6 +189,13 @@ impl IpcConnections {
         }
     }
 
+    /// Treats a client as an orphan, which has no host.
+    pub(crate) fn forget_host(&mut self, conn: ConnId) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.lineage.host = None;
+        }
+    }
+
     /// Binds a session's key to this connection.
     pub(crate) fn bind_session(&mut self, conn: ConnId, key: SessionKey, row: &SessionRow) {
         // Record the client's parent as a harness only on the agent socket. On the admin socket,

@@ -29,13 +29,21 @@ pub(crate) fn trace(
     proxied: Option<ProxiedClient>,
     options: &mut NewSessionOptions,
 ) -> CallResult<()> {
-    let client = ipc.process_ancestry(conn);
+    let mut client = ipc.process_ancestry(conn);
     let stored = |process: ProcessId| (process.pid, process.start);
     let processes: Vec<_> =
-        client.process.into_iter().chain(client.ancestors).map(stored).collect();
+        client.process.into_iter().chain(client.ancestors.iter().copied()).map(stored).collect();
     let is_agent_socket = ipc.tier(conn) == Some(SocketTier::Agent);
     if let Some(known) = known {
         options.origin = session_origins::get(view, known.id)?;
+    }
+    // In a container, process 1 looks like the host of a server that it has adopted. Every command descends from it,
+    // so the person's own would count as that agent's.
+    let first_ancestry = &options.origin.ancestry;
+    let is_adopted = first_ancestry.first() == processes.first() && *first_ancestry != processes;
+    if is_adopted && client.host.is_some_and(|host| host.pid == 1) {
+        client.host = None;
+        ipc.forget_host(conn);
     }
 
     if !is_agent_socket

@@ -59,11 +59,9 @@ impl KeptFileFolder {
 
     /// Takes over a finished upload, or only its name if there is no room or the file is kept.
     pub(super) fn hold_upload(&self, id: FileId, from: &Path) -> io::Result<()> {
-        let size = Layout::of_sealed(from.metadata()?.len()).0;
-        let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
-        let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
+        let has_room = self.has_room_for_upload(from)?;
         files::create_private_folders(&self.folder)?;
-        if self.open(id).is_some() || held_bytes + size >= self.limit / 4 {
+        if self.open(id).is_some() || !has_room {
             return files::replace(&self.path(id, SENT), &[]);
         }
         fs::rename(from, self.path(id, SENT))
@@ -98,10 +96,21 @@ impl KeptFileFolder {
         let _ = fs::remove_file(self.path(id, SENT));
     }
 
+    /// Stops keeping a file. Last week's upload gets the bytes back, because a delivered message's file may not have been
+    /// fetched yet. Deleting a message calls [`Self::remove_upload`] too.
     pub(crate) fn remove(&self, id: FileId) {
-        for state in [KEPT, SENT] {
-            let _ = fs::remove_file(self.path(id, state));
+        let kept = self.path(id, KEPT);
+        if self.path(id, SENT).exists() && self.has_room_for_upload(&kept).unwrap_or(false) {
+            let _ = fs::rename(&kept, self.path(id, SENT));
         }
+        let _ = fs::remove_file(kept);
+    }
+
+    fn has_room_for_upload(&self, file: &Path) -> io::Result<bool> {
+        let size = Layout::of_sealed(file.metadata()?.len()).0;
+        let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
+        let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
+        Ok(held_bytes + size < self.limit / 4)
     }
 
     /// Deletes the uploads whose messages have expired, and what a crash has left.

@@ -89,6 +89,14 @@ fn the_files_of_mail_are_kept_until_it_is_deleted() {
         bob.json(&["send", "me/cli", "--file", &path, "--as", "notes"])["envelopeId"].take();
     let count = |expected| wait("the kept files", || (kept(&bob).len() == expected).then_some(()));
     count(2);
+    // The sender holds the delivered file for a week, in case the team moves to another relay.
+    let at_sender = alice.home().join("chat-files");
+    let is_upload = |name: &String| {
+        name.ends_with(".sent") && at_sender.join(name).metadata().is_ok_and(|file| file.len() > 0)
+    };
+    wait("the sender's copy", || {
+        (kept(&alice).is_empty() && names(&at_sender).iter().any(is_upload)).then_some(())
+    });
 
     fixture.relay.kill().unwrap();
     wait("an empty spool", || names(&bob.home().join("files")).is_empty().then_some(()));

@@ -3,11 +3,10 @@
 
 mod earlier_options;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use messaging_core::code::Code;
 use messaging_core::ids::{ChannelName, PersonId, SessionName};
-use messaging_harness::hook;
 use messaging_harness::settings::{SetupScope, UserSettingsDirs};
 use messaging_harness::setup::{
     DesiredSetup, HarnessSetupPlan, InstalledHarnessSetup, SetupEditedFiles, SetupFileAction,
@@ -16,14 +15,14 @@ use messaging_harness::setup::{
 use messaging_harness::shell::HookShell;
 use messaging_harness::table::{Harness, WakeMethod};
 use messaging_harness::why_tool;
-use messaging_runtime::program;
 use messaging_worker::WorkerHarness;
 use serde_json::{Value, json};
 
 use crate::computer::harness_setup::errors::to_cli_error;
+use crate::computer::harness_setup::programs::{find_program, hook_program};
 use crate::computer::harness_setup::{
-    action_name, describe_permissions, detect_harness_version, old_version_warning, on_path,
-    other_home_of, untested_version_warning, user_settings_dirs,
+    action_name, describe_permissions, detect_harness_version, old_version_warning, other_home_of,
+    untested_version_warning, user_settings_dirs,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -456,38 +455,6 @@ impl SetupArgs {
             .collect();
         let json = json!({"harness": self.harness.name(), "done": done, "changes": changes});
         CliOutput::new(json, text)
-    }
-}
-
-/// Returns a program's path. Prefers the first match on PATH, which survives a package upgrade,
-/// over the one beside this program.
-fn find_program(context: &CliContext, name: &str) -> Result<String, CliError> {
-    // Look for the executable's exact file name, because harnesses cannot start the batch files
-    // that npm puts on PATH on Windows.
-    let file = messaging_runtime::program::file_name(name);
-    let sibling_program_path =
-        || Some(messaging_runtime::program::stable_path(None, name).ok()?.with_file_name(&file));
-    let program_path =
-        on_path(context, &file).or_else(|| sibling_program_path().filter(|file| file.is_file()));
-    program_path.and_then(|file| file.to_str().map(str::to_owned)).ok_or_else(|| {
-        CliError::new(Code::NotFound, format!("{name} is neither on PATH nor beside this program"))
-            .with_remedy("install it, or put it on PATH.")
-    })
-}
-
-/// Returns the small program for hooks, if it is installed beside `messaging` and has this version. A project's settings
-/// name no folder, and must also work for a colleague who has only `messaging`.
-fn hook_program(messaging: &str) -> String {
-    let small = Path::new(messaging).with_file_name(program::file_name(hook::command::PROGRAM));
-    let is_this_version = || {
-        let output = program::command(small.as_os_str()).arg("--version").output();
-        output.is_ok_and(|output| {
-            output.stdout.trim_ascii().ends_with(concat!(" ", env!("CARGO_PKG_VERSION")).as_bytes())
-        })
-    };
-    match small.to_str() {
-        Some(path) if small.is_absolute() && is_this_version() => path.to_owned(),
-        _ => messaging.to_owned(),
     }
 }
 

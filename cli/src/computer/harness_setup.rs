@@ -2,6 +2,7 @@
 //! Spec: §11
 
 pub(crate) mod errors;
+pub(crate) mod programs;
 
 use std::path::PathBuf;
 

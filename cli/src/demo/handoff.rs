@@ -22,7 +22,7 @@ use crate::error::CliError;
 use crate::handoff::{sending, step_error};
 
 pub(super) const NOTE: &str = "Refunds still fail.";
-const PROMPT: &str = "Fix the refund test.";
+pub(super) const PROMPT: &str = "Fix the refund test.";
 const CHANGE: &str = "price = round(fetch_price(item), 2)\n";
 
 pub(super) async fn run(
@@ -36,6 +36,11 @@ pub(super) async fn run(
     }
     let changed = shell.project_dir().join(FILE);
     fs::write(&changed, CHANGE).with_path("write", &changed)?;
+    // This process bundles the work with the person's git settings, whose filters must not run.
+    let info = shell.project_dir().join(".git/info");
+    fs::create_dir_all(&info)
+        .and_then(|()| fs::write(info.join("attributes"), "* -filter -text\n"))
+        .with_path("write in", &info)?;
     printer.print_command("messaging", &["handoff", "bob", NOTE], None);
     send(team, shell).await?;
     wait_for_request(&team.bob.0).await?;

@@ -285,13 +285,14 @@ pub(super) fn check_unseen(
     Ok(format!("is in none of the {} frames, nor in the relay's files", frames.count()))
 }
 
-/// Whether any file in `folder` whose name starts with `name` contains `bytes`.
+/// Whether `bytes` are in a file whose name starts with `name`, or below such a folder.
 fn files_contain(folder: &Path, name: &str, bytes: &[u8]) -> bool {
     let entries = std::fs::read_dir(folder).into_iter().flatten().filter_map(Result::ok);
-    entries
-        .filter(|entry| entry.file_name().to_string_lossy().starts_with(name))
-        .filter_map(|entry| std::fs::read(entry.path()).ok())
-        .any(|found| found.windows(bytes.len()).any(|window| window == bytes))
+    entries.filter(|entry| entry.file_name().to_string_lossy().starts_with(name)).any(|entry| {
+        let content = std::fs::read(entry.path()).unwrap_or_default();
+        content.windows(bytes.len()).any(|window| window == bytes)
+            || files_contain(&entry.path(), "", bytes)
+    })
 }
 
 fn truncate_to_line(text: &str) -> String {

@@ -129,7 +129,11 @@ async fn show_relays_view(
         .print_fact("its body", format!("{body:.20}… ({} characters of ciphertext)", body.len()));
     printer.print_fact(
         "the text",
-        check_unseen(folder, frames, &[OWN_QUESTION, OWN_ANSWER, QUESTION, ANSWER, handoff::NOTE])?,
+        check_unseen(
+            folder,
+            frames,
+            &[OWN_QUESTION, OWN_ANSWER, QUESTION, ANSWER, handoff::NOTE, handoff::PROMPT],
+        )?,
     );
     Ok(())
 }

@@ -71,7 +71,9 @@ impl CliRecipient {
         if text == "me" {
             return Ok(Self::Me);
         }
-        if let Some(own) = text.strip_prefix("me/") {
+        // The person's terminal on another device, as `handoff` writes it.
+        let terminal = text.strip_prefix("me@").map(|label| format!("cli@{label}"));
+        if let Some(own) = terminal.as_deref().or(text.strip_prefix("me/")) {
             let (name, label) = parse_name_and_label(own)?;
             return Ok(Self::MyAgent(name, label));
         }
@@ -407,7 +409,9 @@ mod tests {
             CliRecipient::parse("channel:ops").unwrap(),
             CliRecipient::parse("#ops").unwrap()
         );
-        for (typed, clean) in [("Bob", "bob"), ("@bob", "bob"), (" Me/API\r", "me/api")] {
+        for (typed, clean) in
+            [("Bob", "bob"), ("@bob", "bob"), (" Me/API\r", "me/api"), ("me@desk", "me/cli@desk")]
+        {
             assert_eq!(CliRecipient::parse(typed).unwrap(), CliRecipient::parse(clean).unwrap());
         }
     }

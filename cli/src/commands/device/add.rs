@@ -59,8 +59,11 @@ impl DeviceAddArgs {
         let own_member = require_own_admin(&team.members)?;
 
         if team.relay.is_none() || self.reach.has_any_option() {
-            context
-                .print_note("Your computers need a relay between them, which this one can host.");
+            if team.relay.is_none() {
+                context.print_note(
+                    "Your computers need a relay between them, which this one can host.",
+                );
+            }
             let plan = HostingPlan::plan(context, Some(&link), self.reach).await?;
             // An invite on a roster that is out of date would split the team.
             if plan.is_takeover {

@@ -19,6 +19,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::{AgentState, AgentView, ListAgents};
 
 use crate::computer::harness_setup::errors::{describe, to_cli_error};
+use crate::computer::harness_setup::programs::is_stale_hook_program;
 use crate::computer::harness_setup::{
     describe_other_accounts, detect_harness_version, has_editor_extension, is_installed,
     old_version_warning, on_path, untested_version_warning, user_settings_dirs,
@@ -287,6 +288,14 @@ impl HarnessCheckTarget<'_> {
                 self.written.lacks_home_deny_rule(),
                 "home_readable",
                 "the rule that hides your keys from the model is gone",
+            ),
+            (
+                installed
+                    .programs
+                    .iter()
+                    .any(|path| is_stale_hook_program(context, Path::new(path))),
+                "program_outdated",
+                "`messaging-harness` is damaged or of another version, so the hooks deliver nothing",
             ),
             (
                 !installed.has_server,

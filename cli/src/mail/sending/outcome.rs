@@ -91,7 +91,7 @@ pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult)
     let harness = Harness::parse(agent.client.as_str())?;
     if agent.kept.is_some() {
         return Some(format!(
-            "me/{} is not connected. Next: start an agent in its folder, if you have not already.",
+            "me/{} is not connected. Next: start an agent in its folder, unless one is running there, which reconnects by itself.",
             agent.agent
         ));
     }
@@ -121,7 +121,7 @@ pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult)
         "This message does not wake {}. Next: type any prompt in the window of me/{}.{}",
         harness.title(),
         agent.agent,
-        wake_hint.unwrap_or_default(),
+        wake_hint.as_deref().unwrap_or(" If that does not help, run `messaging doctor`."),
     ))
 }
 

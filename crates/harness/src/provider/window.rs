@@ -198,6 +198,7 @@ pub fn record_at_start(session_file: &SessionFile, agent: &SessionName) {
 /// Updates the record in a hook. Claude Code reloads its settings, and a conversation of Codex can bring its own provider.
 ///
 /// Claude Code's settings can have megabytes, so in mid-turn they are read only if its variables name another route.
+/// A new key for the same route is recorded when the turn ends.
 pub(crate) fn record_in_hook(
     session_file: &LoadedSessionFile,
     agent: &SessionName,

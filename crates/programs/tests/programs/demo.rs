@@ -93,7 +93,13 @@ const AGENT_PARTS: [&str; 2] = ["the new endpoint?", "POST /refunds"];
 #[test]
 fn demo_tells_the_readmes_story_on_one_screen() {
     let folder = tempfile::Builder::new().prefix("d").tempdir_in("/tmp").unwrap();
+    let own = tempfile::tempdir().unwrap();
+    let settings =
+        "[core]\nattributesFile = ~/all\n[filter \"x\"]\nclean = false\nrequired = true\n";
+    std::fs::write(own.path().join(".gitconfig"), settings).unwrap();
+    std::fs::write(own.path().join("all"), "* filter=x\n").unwrap();
     let mut demo = clean(&messaging());
+    demo.env("HOME", own.path());
 
     let ran = ran(demo.env("TMPDIR", folder.path()).env("PATH", "/usr/bin:/bin").arg("demo"));
 

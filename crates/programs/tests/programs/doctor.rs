@@ -269,6 +269,26 @@ fn a_fresh_set_up_passes_in_each_scope_and_a_missing_program_does_not() {
 }
 
 #[test]
+fn hook_program_of_another_version_is_reported_and_not_set_up() {
+    let user = DoctorUserFixture::new();
+    let install = |version: &str| {
+        // Another test's child could inherit a file that this process writes, and leave it busy.
+        let script = format!("printf '#!/bin/sh\\necho hooks {version}' > $0; chmod +x $0");
+        let path = user.0.path().join("bin/messaging-harness");
+        let written = std::process::Command::new("sh").args(["-c", &script]).arg(path).status();
+        assert!(written.unwrap().success());
+    };
+    install(env!("CARGO_PKG_VERSION"));
+    user.set_up(&["claude-code"]);
+    assert_eq!(user.findings("claude-code"), ["ok"]);
+
+    install("0.0.1");
+    assert_eq!(user.findings("claude-code"), ["program_outdated"]);
+    user.set_up(&["claude-code"]);
+    assert_eq!(user.findings("claude-code"), ["ok"]);
+}
+
+#[test]
 fn each_fault_of_a_set_up_is_named() {
     let claude = ".claude/settings.json";
     let gemini = ".gemini/settings.json";

@@ -46,7 +46,7 @@ pub(super) async fn run(
     wait_for_request(&team.bob.0).await?;
 
     printer.print_command("messaging", &["continue"], Some("on Bob's computer"));
-    let bobs_shell = shell.for_bob();
+    let bobs_shell = shell.for_home("bob");
     bobs_shell.clone_project().map_err(step_error("clone the repository"))?;
     let continued = bobs_shell.read_messaging(&["continue"])?;
     let read = |name: Option<&str>| {

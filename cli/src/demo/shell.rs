@@ -30,16 +30,17 @@ pub(super) enum ShownOutput {
 pub(super) struct DemoShell<'a> {
     context: &'a CliContext,
     folder: PathBuf,
-    person: &'static str,
+    home: &'static str,
 }
 
 impl<'a> DemoShell<'a> {
     pub(super) fn new(context: &'a CliContext, folder: &Path) -> Self {
-        Self { context, folder: folder.to_owned(), person: "alice" }
+        Self { context, folder: folder.to_owned(), home: "alice" }
     }
 
-    pub(super) fn for_bob(&self) -> Self {
-        Self { context: self.context, folder: self.folder.clone(), person: "bob" }
+    /// Returns a shell on another of the demo's devices.
+    pub(super) fn for_home(&self, home: &'static str) -> Self {
+        Self { context: self.context, folder: self.folder.clone(), home }
     }
 
     pub(super) fn home(&self) -> &Path {
@@ -48,7 +49,7 @@ impl<'a> DemoShell<'a> {
 
     /// Returns the folder in which commands run.
     pub(super) fn project_dir(&self) -> PathBuf {
-        self.folder.join(if self.person == "alice" { "shop" } else { "clone" })
+        self.folder.join(if self.home == "alice" { "shop" } else { "clone" })
     }
 
     /// Gives this person a clone of Alice's repository.
@@ -137,7 +138,7 @@ impl<'a> DemoShell<'a> {
     fn messaging_command(&self) -> Result<Command, CliError> {
         let color = if self.context.screen.color { "--color=always" } else { "--color=never" };
         let mut command = self.isolate_command(current_exe_command("messaging")?);
-        command.arg("--home").arg(self.folder.join(self.person)).arg(color);
+        command.arg("--home").arg(self.folder.join(self.home)).arg(color);
         Ok(command)
     }
 

@@ -8,7 +8,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::inbox::{ItemRead, ReadItem};
 use messaging_ipc::scalars::SessionKey;
 use messaging_ipc::shapes::InboxItem;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::handoff;
 use super::people::wait_for_request;
@@ -16,7 +16,7 @@ use super::printer::DemoPrinter;
 use super::processes::DemoProcesses;
 use super::protocol::{check_unseen, missing_result_error};
 use super::recording_proxy::RecordedFrames;
-use super::shell::DemoShell;
+use super::shell::{DemoShell, ShownOutput};
 use super::team::{DemoTeam, ScriptedDevice, next_item, session_key};
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -34,16 +34,17 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     printer.print_line("You are Alice. Scripts play the people and the agents; the rest is real.");
     let mut team = DemoTeam::start(processes).await?;
-    let (server, mut server_events) = team.add_server(processes).await?;
+    let shell = DemoShell::new(context, processes.path());
+    let (server, mut server_events) = team.add_server(processes, &shell).await?;
 
     printer.begin_step("Codex on your server asks Claude Code at your desk").await;
     ask_own_agent(&mut team, &server, Some(&mut server_events), printer).await?;
 
     printer.begin_step("Your agent asks Bob's, and each of you sees what leaves").await;
-    let question = ask_colleagues_agent(&mut team, printer).await?;
+    let question = ask_colleagues_agent(&mut team, &shell, printer).await?;
 
     printer.begin_step("You hand your work over to Bob").await;
-    handoff::run(&team, &DemoShell::new(context, processes.path()), printer).await?;
+    handoff::run(&team, &shell, printer).await?;
     show_relays_view(processes.path(), &team.frames, &question, printer).await
 }
 
@@ -69,25 +70,27 @@ pub(super) async fn ask_own_agent(
 /// Returns the question, as Bob's agent got it.
 async fn ask_colleagues_agent(
     team: &mut DemoTeam,
+    shell: &DemoShell<'_>,
     printer: &DemoPrinter<'_>,
 ) -> Result<InboxItem, CliError> {
+    let bobs_shell = shell.for_home("bob");
     team.bob.register_model("ops", "codex").await?;
     team.alice.send("api", "bob/ops", "message", QUESTION).await?;
-    printer.print_fact("you let out", allow_next(&team.alice).await?);
+    printer.print_fact("you let out", allow_next(&team.alice, shell).await?);
 
-    printer.print_fact("Bob lets in", allow_next(&team.bob).await?);
+    printer.print_fact("Bob lets in", allow_next(&team.bob, &bobs_shell).await?);
     let question = next_item(&mut team.bob_events).await?;
     team.bob.reply(&session_key("ops"), &question, ANSWER).await?;
-    let answer = allow_next(&team.bob).await?;
+    let answer = allow_next(&team.bob, &bobs_shell).await?;
     next_item(&mut team.alice_events).await?;
     printer.print_fact("Bob lets out", answer);
     Ok(question)
 }
 
 /// Says yes to the message that waits for a person, and returns its text.
-async fn allow_next(device: &ScriptedDevice) -> Result<String, CliError> {
+async fn allow_next(device: &ScriptedDevice, shell: &DemoShell<'_>) -> Result<String, CliError> {
     let request = wait_for_request(&device.0).await?;
-    device.call("request.answer", json!({"id": request.id, "answer": "once"})).await?;
+    shell.run_messaging(&["request", "once", &request.id.to_string()], ShownOutput::Nothing, 0)?;
     Ok(request.preview.one_line(200))
 }
 

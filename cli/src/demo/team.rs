@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::processes::DemoProcesses;
 use super::protocol::{POLL, STEP_TIMEOUT, timeout_error};
 use super::recording_proxy::{RecordedFrames, RecordingProxy};
+use super::shell::{DemoShell, ShownOutput};
 use crate::error::CliError;
 
 /// Both daemons, and a record of their traffic with the relay.
@@ -50,22 +51,21 @@ impl DemoTeam {
         Ok(Self { alice, alice_events, bob, bob_events, frames })
     }
 
-    /// Starts a second device of Alice's. She confirms each of her devices on the other.
+    /// Starts a second device of Alice's. She confirms her desk on it.
     pub(super) async fn add_server(
         &self,
         processes: &mut DemoProcesses,
+        shell: &DemoShell<'_>,
     ) -> Result<(ScriptedDevice, Events), CliError> {
         let (server, events, _) = processes.start_daemon("server").await?;
         let server = ScriptedDevice(server);
         let invite = self.alice.call("team.invite", json!({"person": "alice"})).await?;
         server.call("team.join", json!({"ticket": invite["ticket"], "label": "server"})).await?;
 
-        for (device, other) in [(&self.alice, &server), (&server, &self.alice)] {
-            let status = other.call("daemon.status", json!({})).await?;
-            device
-                .call_when_known("device.confirm", json!({"device": status["identity"]["device"]}))
-                .await?;
-        }
+        // The daemon takes this yes only from a caller with a visible parent, which the demo itself may lack.
+        let desk = shell.read_messaging(&["device", "status"])?;
+        let confirm = ["device", "confirm", desk["fingerprint"].as_str().unwrap_or_default()];
+        shell.for_home("server").run_messaging(&confirm, ShownOutput::Nothing, 0)?;
         Ok((server, events))
     }
 }
@@ -111,16 +111,11 @@ impl ScriptedDevice {
     ) -> Result<Value, CliError> {
         let send_params =
             json!({"key": session_key(from), "to": to, "kind": kind, "parts": [{"text": text}]});
-        self.call_when_known("msg.send", send_params).await
-    }
-
-    /// Repeats a call until this daemon has heard of the device or agent that it names.
-    async fn call_when_known(&self, method: &str, params: Value) -> Result<Value, CliError> {
         let deadline = Instant::now() + STEP_TIMEOUT;
         loop {
-            match self.call(method, params.clone()).await {
+            match self.call("msg.send", send_params.clone()).await {
                 Err(_) if Instant::now() < deadline => sleep(POLL).await,
-                result => return result,
+                sent => return sent,
             }
         }
     }

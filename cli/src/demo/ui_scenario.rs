@@ -52,12 +52,12 @@ impl UiDemoScenario {
         // This creates the mailbox that the interface opens.
         shell.run_messaging(&["inbox"], ShownOutput::Nothing, 0)?;
         let place = format!("{FILE}:1");
-        let question = if has_repository && shell.for_bob().clone_project().is_ok() {
+        let question = if has_repository && shell.for_home("bob").clone_project().is_ok() {
             vec!["why", &place, QUESTION, "--to=alice/cli@desk", "--no-wait"]
         } else {
             vec!["ask", "alice/cli@desk", QUESTION, "--no-wait"]
         };
-        shell.for_bob().run_messaging(&question, ShownOutput::Nothing, 0)?;
+        shell.for_home("bob").run_messaging(&question, ShownOutput::Nothing, 0)?;
         wait_for_request(&alice.0).await?;
 
         if has_repository {

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from support.harnesses import ClaudeCode, Codex, Copilot, Gemini
-from support.lab import until
+from support.lab import merge, until
 
 
 def step(agent, turn, command="true"):
@@ -81,6 +81,8 @@ def test_a_working_agent_hears_good_and_bad_news(lab, agent):
 def test_a_kill_at_any_step_loses_no_mail_and_leaves_no_false_stage(lab, agent):
     alice, bob = lab.alice, lab.bob
     bob.trust(alice)
+    if isinstance(agent, ClaudeCode):
+        merge(agent.settings, {"permissions": {"defaultMode": "acceptEdits"}})
     agent.setup("--allow")
     process, turn = agent.work()
 
@@ -102,7 +104,10 @@ def test_a_kill_at_any_step_loses_no_mail_and_leaves_no_false_stage(lab, agent):
         f"{wait_for('offered')}; touch second",
         f"{wait_for('second')}; touch third; {wait_for('never')}",
     ]
-    agent.batch(turn, *map(agent.shell, commands))
+    calls = list(map(agent.shell, commands))
+    if isinstance(agent, ClaudeCode):  # Only its edits have a hook of their own.
+        calls = [agent.write(bob.work / "a", "a"), calls[1], agent.write(bob.work / "b", "b"), calls[2]]
+    agent.batch(turn, *calls)
     assert until(lambda: bob.unread("mcp") == 0)
     (bob.work / "offered").touch()
     assert until((bob.work / "third").exists)

@@ -90,7 +90,7 @@ async fn ask_colleagues_agent(
 /// Says yes to the message that waits for a person, and returns its text.
 async fn allow_next(device: &ScriptedDevice, shell: &DemoShell<'_>) -> Result<String, CliError> {
     let request = wait_for_request(&device.0).await?;
-    shell.run_messaging(&["request", "once", &request.id.to_string()], ShownOutput::Nothing, 0)?;
+    shell.run_messaging(&["request", "once", request.id.as_ref()], ShownOutput::Nothing, 0)?;
     Ok(request.preview.one_line(200))
 }
 

@@ -267,8 +267,9 @@ wire_api = "responses"
 """)
 
     def trust(self, folder: pathlib.Path) -> None:
-        with open(self.settings, "a") as file:
-            file.write(f'\n[projects."{folder}"]\ntrust_level = "trusted"\n')
+        if (table := f'[projects."{folder}"]') not in self.settings.read_text():
+            with open(self.settings, "a") as file:
+                file.write(f'\n{table}\ntrust_level = "trusted"\n')
 
     def is_ready(self, window):
         """The prompt is drawn seconds before the question about hooks, so wait for their trust too."""

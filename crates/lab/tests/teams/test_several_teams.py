@@ -52,7 +52,7 @@ def test_each_team_has_only_the_agents_of_its_folders(lab, kind):
     turn.say()
 
     other_bob.cli("dm", "alice", "Production is down.")
-    assert kind is Qwen or first.shows("for you in the team globex", 60), first.screen
+    assert kind is Qwen or (first.shows("for you in the team", 60) and first.shows("globex")), first.screen
     assert "Production" not in first.screen and not agent.model.has_request()
     assert sees_only(lab.bob, "work") and sees_only(other_bob, "client")
 

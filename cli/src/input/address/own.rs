@@ -130,6 +130,9 @@ async fn find_own_agent(
     }
 
     let Some(harness) = Harness::parse(name.as_str()) else {
+        if ["me", own_identity.person.as_str()].contains(&name.as_str()) {
+            return Ok(None);
+        }
         // Another device does not list its workers, and may not have listed a new agent yet.
         let Some(label) = label else { return Ok(None) };
         let devices = link.call::<call::DeviceList>(&Nothing {}).await;

@@ -167,3 +167,16 @@ fn a_relay_reads_an_env_file_with_crlf_and_spaces() {
     let shown = serde_json::from_slice::<Value>(&checked.stdout).unwrap().to_string();
     assert!(shown.contains("\"relay.db\"") && shown.contains("\"wss://relay.example\""), "{shown}");
 }
+
+#[test]
+fn persons_own_name_before_a_label_is_never_an_agent() {
+    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
+    let phone = fixture.bobs_phone(&alice, &desk);
+    phone.ok(&["inbox"]);
+    desk.knows("bob/cli@phone");
+
+    desk.ok(&["send", "me@phone", "marzipan"]);
+    wait("the message", || phone.ok(&["inbox"]).contains("marzipan").then_some(()));
+    let refused = desk.run(&["send", "bob@phone", "nougat"]);
+    assert!(refused.status != 0 && refused.stderr.contains("bob/cli@phone"), "{refused:?}");
+}

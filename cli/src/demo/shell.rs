@@ -95,7 +95,8 @@ impl<'a> DemoShell<'a> {
     /// Runs `messaging` like [`Self::run_messaging`], and returns its JSON.
     pub(super) fn read_messaging(&self, args: &[&str]) -> Result<Value, CliError> {
         let stdout = self.capture(&[args, &["--json"]].concat(), ShownOutput::Nothing, 0)?;
-        serde_json::from_slice(&stdout).map_err(|_| missing_result_error("a command's JSON"))
+        serde_json::from_slice(&stdout)
+            .map_err(|error| missing_result_error(&format!("a command's JSON ({error})")))
     }
 
     fn capture(

@@ -1,4 +1,4 @@
-"""The demo runs whoever starts it: an agent, or a script without a terminal or a parent."""
+"""An agent can run the demo, and so can a script without a terminal or a parent."""
 
 import subprocess
 

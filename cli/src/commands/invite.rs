@@ -131,7 +131,9 @@ impl InviteArgs {
         }
 
         probe::check_rendezvous(&context.home()?).map_err(suggest_address)?;
-        let mut report = self.invitee.create_ticket(context, &context.connect().await?, "").await?;
+        let next = "\n`messaging team list` shows who has joined.";
+        let mut report =
+            self.invitee.create_ticket(context, &context.connect().await?, next).await?;
         if report.json.get("ticket").is_none() {
             return Ok(report);
         }

@@ -76,14 +76,14 @@ async fn ask_colleagues_agent(
     let bobs_shell = shell.for_home("bob");
     team.bob.register_model("ops", "codex").await?;
     team.alice.send("api", "bob/ops", "message", QUESTION).await?;
-    printer.print_fact("you let out", allow_next(&team.alice, shell).await?);
+    printer.print_fact("you confirm", allow_next(&team.alice, shell).await?);
 
-    printer.print_fact("Bob lets in", allow_next(&team.bob, &bobs_shell).await?);
+    printer.print_fact("Bob approves", allow_next(&team.bob, &bobs_shell).await?);
     let question = next_item(&mut team.bob_events).await?;
     team.bob.reply(&session_key("ops"), &question, ANSWER).await?;
     let answer = allow_next(&team.bob, &bobs_shell).await?;
     next_item(&mut team.alice_events).await?;
-    printer.print_fact("Bob lets out", answer);
+    printer.print_fact("Bob confirms", answer);
     Ok(question)
 }
 

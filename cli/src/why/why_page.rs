@@ -59,6 +59,8 @@ pub(crate) struct StoryPage<'a> {
     pub(crate) path: Option<&'a str>,
     /// The names of the person's other computers.
     pub(crate) other_computers: Vec<String>,
+    /// Whether the person has said that they are the commit's author, whatever git says.
+    pub(crate) is_claimed: bool,
 }
 
 impl PageStyle {
@@ -92,7 +94,15 @@ impl PageStyle {
 impl<'a> StoryPage<'a> {
     pub(crate) fn new(story: &'a ChangeStory, style: PageStyle) -> Self {
         let identity = GitIdentity::of(&story.repository);
-        Self { story, style, identity, limits: &[], path: None, other_computers: Vec::new() }
+        Self {
+            story,
+            style,
+            identity,
+            limits: &[],
+            path: None,
+            other_computers: Vec::new(),
+            is_claimed: false,
+        }
     }
 
     /// Draws the page. Each hint is a label and a command.
@@ -100,7 +110,8 @@ impl<'a> StoryPage<'a> {
         let best = self.story.conversations.first();
         let ending = [self.note_rows(), self.hint_rows(hints)];
         let Some(best) = best else {
-            let is_own = self.commit().is_none_or(|commit| self.identity.is_author_of(commit));
+            let is_own = self.is_claimed
+                || self.commit().is_none_or(|commit| self.identity.is_author_of(commit));
             let mut verdict = wording::nothing_found(self.story, is_own, self.style.screen.now);
             if is_own && !self.other_computers.is_empty() {
                 let names = self.other_computers.join(" or ");

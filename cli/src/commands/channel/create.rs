@@ -53,6 +53,7 @@ impl ChannelCreateArgs {
             )
         })?;
         let name = DisplayNames::default().format_room(&created.channel.conversation);
-        Ok(CliOutput::of(&created, format!("created {name}\n")))
+        Ok(CliOutput::of(&created, format!("created {name}\n"))
+            .with_note(format!("Next: `messaging send '{name}' TEXT` posts to it.")))
     }
 }

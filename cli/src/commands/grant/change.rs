@@ -110,7 +110,11 @@ pub(super) async fn confirm_and_set(
     }
 
     // Print the preview only with --yes. Otherwise the prompt has already shown it.
-    let text = if context.globals.yes { safe_line(&preview) } else { "done".to_owned() };
+    let text = if context.globals.yes {
+        safe_line(&preview)
+    } else {
+        "done; `messaging grant list` shows who may do what".to_owned()
+    };
     Ok(CliOutput::new(document, text + "\n"))
 }
 

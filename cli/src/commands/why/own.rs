@@ -43,6 +43,8 @@ pub(super) async fn show(
 
     let style = PageStyle::for_screen(context.screen.clone());
     let mut page = StoryPage::new(&story, style.clone());
+    // Without these options, the person has been asked who another author is.
+    page.is_claimed = args.to.is_none() && !args.full;
     page.limits = &traced.history.limits;
     page.other_computers = passages::other_computers(context, &story).await;
     if let CodePlace::File(file) = &traced.place {

@@ -119,6 +119,8 @@ fn draw_pages(home: &Path, columns: usize) -> Vec<String> {
             pages.push(page.render_full());
         } else {
             pages.push(page.render(&[]));
+            let claimed = StoryPage { is_claimed: true, ..page };
+            assert!(!claimed.render(&[]).contains("else's"));
         }
     }
     pages

@@ -146,10 +146,10 @@ impl FileTransferState {
     }
 
     async fn upload_again(self: &Arc<Self>, id: FileId) {
-        if self.kept.open(id).is_some() {
-            self.renewals.send_if_modified(|ids| ids.insert(id));
-        } else if self.kept.take_upload(id, &self.spool.upload_path(id)) {
+        if self.kept.take_upload(id, &self.spool.upload_path(id)) {
             self.start_upload(id);
+        } else if self.kept.open(id).is_some() {
+            self.renewals.send_if_modified(|ids| ids.insert(id));
         } else if let Some(inbox) = self.inbox.upgrade() {
             let _ = inbox.put(DaemonInput::UploadLeftBehind(id)).await;
         }

@@ -3,7 +3,7 @@
 //! Spec: §6.10 "Kept files"
 //!
 //! `ID.part` is being written, `ID.kept` is complete, and `ID.sent` is a finished upload, which a chat message
-//! may yet name, or another relay may need. It is empty if there was no room, or if `ID.kept` has the bytes.
+//! may yet name, or another relay may need. It is empty if there was no room.
 
 use std::fs::{self, File};
 use std::io;
@@ -57,11 +57,14 @@ impl KeptFileFolder {
         was_moved
     }
 
-    /// Takes over a finished upload, or only its name if there is no room or the file is kept.
+    /// Takes over a finished upload, or only its name if there is no room. A kept file is held too, because mail stops
+    /// keeping its files at delivery, when the recipient may not have fetched them yet.
     pub(super) fn hold_upload(&self, id: FileId, from: &Path) -> io::Result<()> {
-        let has_room = self.has_room_for_upload(from)?;
+        let size = Layout::of_sealed(from.metadata()?.len()).0;
+        let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
+        let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
         files::create_private_folders(&self.folder)?;
-        if self.open(id).is_some() || !has_room {
+        if held_bytes + size >= self.limit / 4 {
             return files::replace(&self.path(id, SENT), &[]);
         }
         fs::rename(from, self.path(id, SENT))
@@ -81,9 +84,6 @@ impl KeptFileFolder {
         file.sync_all()?;
         drop(file);
         fs::rename(self.path(id, PART), self.path(id, KEPT))?;
-        if self.open_upload(id).is_some() {
-            files::replace(&self.path(id, SENT), &[])?;
-        }
         files::sync(&self.folder)
     }
 
@@ -96,21 +96,9 @@ impl KeptFileFolder {
         let _ = fs::remove_file(self.path(id, SENT));
     }
 
-    /// Stops keeping a file. Last week's upload gets the bytes back, because a delivered message's file may not have been
-    /// fetched yet. Deleting a message calls [`Self::remove_upload`] too.
+    /// Stops keeping a file. Deleting its message calls [`Self::remove_upload`] too.
     pub(crate) fn remove(&self, id: FileId) {
-        let kept = self.path(id, KEPT);
-        if self.path(id, SENT).exists() && self.has_room_for_upload(&kept).unwrap_or(false) {
-            let _ = fs::rename(&kept, self.path(id, SENT));
-        }
-        let _ = fs::remove_file(kept);
-    }
-
-    fn has_room_for_upload(&self, file: &Path) -> io::Result<bool> {
-        let size = Layout::of_sealed(file.metadata()?.len()).0;
-        let held = list_files(&self.folder).filter(|(_, state, _)| state == SENT);
-        let held_bytes: u64 = held.map(|(.., found)| found.len()).sum();
-        Ok(held_bytes + size < self.limit / 4)
+        let _ = fs::remove_file(self.path(id, KEPT));
     }
 
     /// Deletes the uploads whose messages have expired, and what a crash has left.

@@ -11,7 +11,7 @@ fn is_kept(device: &E2eDevice, id: &str) -> bool {
     !arrived(device, id).contains("attachment 1 expires by 2")
 }
 
-/// Lists the files that a device keeps, without the marks of its uploads.
+/// Lists the files that a device keeps, without the copies of its uploads.
 fn kept(device: &E2eDevice) -> Vec<String> {
     let mut names = names(&device.home().join("chat-files"));
     names.retain(|name| name.ends_with(".kept"));

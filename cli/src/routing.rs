@@ -19,7 +19,8 @@ use crate::terminal::render::CliOutput;
 use crate::usage;
 
 /// The commands that use no team's home. A hook finds its own.
-const WITHOUT_HOME: &[&str] = &["completions", "demo", "help", "hook", "man", "version"];
+const WITHOUT_HOME: &[&str] =
+    &["completions", "demo", "help", "hook", "man", "tau spine", "version"];
 /// The commands that start from the first home, and cover the further ones by themselves.
 const IN_FIRST_HOME: &[&str] = &["keep-history", "setup", "snapshot", "uninstall"];
 /// The commands that show every team, and so also work in a folder of none.
@@ -173,4 +174,21 @@ async fn run_in_each(
         members.insert("otherTeams".to_owned(), documents.into());
     }
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::invocation::environment::CliEnvironment;
+    use crate::terminal::screen::OutputSettings;
+
+    #[test]
+    fn user_without_a_home_directory_has_no_table_of_teams() {
+        let cli = parse(&["messaging", "status"].map(OsString::from)).unwrap();
+        let context =
+            CliContext::new(cli.globals, CliEnvironment::default(), OutputSettings::pipe());
+
+        assert!(context.team().unwrap().is_none());
+        assert!(context.home().is_err());
+    }
 }

@@ -28,7 +28,11 @@ impl ChosenTeam {
         if context.has_named_home() && wished.is_none() {
             return Ok(None);
         }
-        let table = TeamTable::read(first_home(&context.setup_home()?)).map_err(table_error)?;
+        let table = match context.setup_home() {
+            Ok(home) => TeamTable::read(first_home(&home)).map_err(table_error)?,
+            // A service's user may have no home directory, and a command that needs one reports that itself.
+            Err(_) => None,
+        };
         let row = match (&table, wished) {
             (_, Some(name)) => find_named(table.as_ref(), name)?,
             (None, None) => return Ok(None),

@@ -110,7 +110,7 @@ impl FastForwardMerge {
 
         files::replace(&journal_path, &serde_json::to_vec(&self)?)
             .with_path("write", &journal_path)?;
-        match self.fast_forward(target, lock) {
+        match self.fast_forward(target, lock, before) {
             Ok(()) => self.record_merge(&target.worktrees)?,
             Err(error) if PartialCheckout::find(target, before, &changes)?.has_begun() => {
                 return Err(unfinished_merge_error(into, &error));
@@ -125,12 +125,22 @@ impl FastForwardMerge {
         Ok(branch == self.merge.into && commit == self.merge.before)
     }
 
-    fn fast_forward(&self, target: &MergeTarget, lock: &MergeLock) -> io::Result<()> {
+    /// `checked_out` is the tree whose files the checkout has.
+    fn fast_forward(
+        &self,
+        target: &MergeTarget,
+        lock: &MergeLock,
+        checked_out: &str,
+    ) -> io::Result<()> {
         let RecordedMerge { into, before, after, .. } = &self.merge;
         // `git merge --ff-only` would obey `pull.twohead`, and apply a stash that a worker names in `.git`.
         let reference_git =
             target.checkout.reference_git()?.with_input_file(Arc::clone(&lock.handle));
-        changes::check_out(&target.git().with_input_file(Arc::clone(&lock.handle)), before, after)?;
+        changes::check_out(
+            &target.git().with_input_file(Arc::clone(&lock.handle)),
+            checked_out,
+            after,
+        )?;
         let branch = format!("refs/heads/{into}");
         reference_git
             .run([
@@ -178,12 +188,15 @@ impl FastForwardMerge {
                 return Ok(format!("{message_prefix} changed nothing."));
             }
 
+            // From `before`, git would refuse a file that has already replaced a folder.
+            let written: Vec<_> = partial.written.iter().copied().cloned().collect();
+            let checked_out = changes::apply_to_tree(&git, before, &written)?;
             let resume_result = partial.stage_written_files(target, &changes).and_then(|rest| {
                 // Git itself would overwrite an ignored file.
                 target.check_clear(&rest, &[])?;
                 // The time of the note tells the locks of the next git from the person's.
                 files::replace(note, &serde_json::to_vec(&self)?).with_path("write", note)?;
-                self.fast_forward(target, lock)
+                self.fast_forward(target, lock, &checked_out)
             });
             resume_result.map_err(|error| unfinished_merge_error(into, &error))?;
         }

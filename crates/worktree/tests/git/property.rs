@@ -121,6 +121,24 @@ fn a_kill_at_any_step_leaves_the_checkout_unchanged_or_merged() {
 }
 
 #[test]
+fn killed_merge_is_finished_after_a_path_has_changed_its_kind() {
+    let kinds = ["echo file > p", "mkdir p; echo inner > p/x", "ln -s gone p"];
+    let pairs = kinds.iter().flat_map(|old| kinds.iter().map(move |new| (old, new)));
+    for (old, new) in pairs.filter(|(old, new)| old != new) {
+        let shop = GitRepoFixture::new();
+        let dies_before_branch_moves =
+            r#"case "$*" in *Fast-forward*) kill -9 -$(cat ~/group);; esac"#;
+        shop.script("../../bin/git", &format!("{dies_before_branch_moves}\n{DEADLY_GIT}"));
+        shop.sh(&format!("{old}; git add p; git commit -qm old"));
+        shop.work("w", &format!("rm -r p; {new}; git add -A; git commit -qm new"));
+        assert_eq!(merge(&shop, "", 0), (None, true), "{old}, {new}");
+
+        shop.ok("merge w --confirmed");
+        assert_eq!(shop.sh("git status --short; git log -1 --format=%s"), "new\n", "{old}, {new}");
+    }
+}
+
+#[test]
 fn no_merge_loses_or_changes_the_persons_files() {
     let seeds = std::env::var("MERGE_SEEDS").unwrap_or_else(|_| "0..3".to_owned());
     let (first, end) = seeds.split_once("..").unwrap();

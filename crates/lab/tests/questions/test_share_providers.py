@@ -260,10 +260,11 @@ def press(window, key, has_worked):
 def test_the_screen_shows_the_provider_before_a_fresh_answer(lab):
     agent = open_shop(lab.bob, ClaudeCode)
     asking = hold_question(lab, agent)
+    lab.bob.cli("grant", "set", "alice", "--send", "open", "--yes")
     window = Window(lab, [BIN / "messaging", "ui"], lab.bob.env, lab.bob.work)
     assert until(lambda: "draft" in window.screen), window.screen
 
-    press(window, "d", lambda: host(agent.model) in window.screen)
+    press(window, "f", lambda: host(agent.model) in window.screen)
     press(window, "y", agent.model.has_request)
     assert answers(agent, asking)
 

@@ -78,7 +78,8 @@ def test_a_question_reaches_a_conversation_that_was_compacted_cleared_and_closed
     assert until(lambda: lab.bob.got("Did you try a short expiry?")), ada.screen
     bob.start("messaging answer")
     press(bob, "[d]", "d")
-    turn = until(lambda: desk.agent.model.maybe(1) or "There is no draft" in bob.screen, 90)
+    turn = until(lambda: desk.agent.model.maybe(1) or "The draft failed" in bob.screen, 90)
+    assert turn, bob.screen
     if turn is True:
         assert kind.version == kind.oldest and "cannot restrict its tools" in bob.screen, bob.screen
         return

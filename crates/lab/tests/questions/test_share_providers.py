@@ -5,8 +5,9 @@ import shutil
 
 import pytest
 
+from support.confirming import held
 from support.harnesses import ClaudeCode, Codex
-from support.lab import BIN, Window, merge, until
+from support.lab import BIN, Terminal, Window, merge, until
 from support.model import Model
 from support.shares import (
     COMPANY_KEY,
@@ -257,16 +258,21 @@ def press(window, key, has_worked):
 
 
 @pytest.mark.long
-def test_the_screen_shows_the_provider_before_a_fresh_answer(lab):
+def test_the_screen_shows_the_provider_before_a_draft(lab):
     agent = open_shop(lab.bob, ClaudeCode)
     asking = hold_question(lab, agent)
-    lab.bob.cli("grant", "set", "alice", "--send", "open", "--yes")
     window = Window(lab, [BIN / "messaging", "ui"], lab.bob.env, lab.bob.work)
     assert until(lambda: "draft" in window.screen), window.screen
 
     press(window, "f", lambda: host(agent.model) in window.screen)
     press(window, "y", agent.model.has_request)
-    assert answers(agent, asking)
+    agent.model.next().say("It is 8123.")
+
+    # This draft may have read private work, so no standing yes sends it.
+    (draft,) = until(lambda: held(lab.bob))
+    assert asking.poll() is None
+    assert Terminal(lab.bob).run(f"messaging allow {draft['id']} --yes")[0] == 0
+    assert "It is 8123." in finish(asking)
 
 
 @each_harness

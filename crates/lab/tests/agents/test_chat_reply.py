@@ -2,7 +2,7 @@
 
 import pytest
 
-from support.agents import finish, idle
+from support.agents import can_wake, finish, idle
 from support.browser import Browser
 from support.harnesses import ClaudeCode
 from support.lab import Terminal, until
@@ -12,8 +12,8 @@ from support.lab import Terminal, until
 def test_a_reply_in_the_chat_me_wakes_the_agent_that_asked(lab, agent):
     window = idle(agent)
     window.type("Clean up.")
-    first = agent.model.next()
-    finish(agent, first, agent.use(first, "send", to="me", text="Shall I drop the table?"))
+    agent.use(agent.model.next(), "send", to="me", text="Shall I drop the table?").say()
+    assert can_wake(lab.bob)
 
     (question,) = lab.bob.cli("chat", "me")["lines"]
     terminal = Terminal(lab.bob)

@@ -176,7 +176,8 @@ def test_only_what_was_on_the_screen_is_read_and_a_search_shows_its_hit(lab):
     phone = paired_phone(bob)
     alice.cli("send", "bob", "Filler.\n" * 80 + "The needle is here.\n" + "Filler.\n" * 80)
     for number in range(55):
-        alice.cli("send", "bob", f"Note {number}.")
+        # A fast computer reaches the limit on a person's messages.
+        assert until(lambda number=number: alice.run("send", "bob", f"Note {number}.").returncode == 0)
     for number in range(20):
         alice.mail("bob/cli", f"Mail {number}.")
 

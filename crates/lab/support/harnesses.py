@@ -535,6 +535,11 @@ class Qwen(Harness):
             },
         )
 
+    def trust_project_hooks(self) -> None:
+        """Trusts the working folder explicitly. A headless run otherwise skips its hooks."""
+        merge(self.settings, {"security": {"folderTrust": {"enabled": True}}})
+        merge(self.home / ".qwen/trustedFolders.json", {str(self.person.work): "TRUST_FOLDER"})
+
     def headless(self, prompt, *flags, **how):
         return self.spawn("-p", prompt, "--output-format", "json", *flags, **how)
 

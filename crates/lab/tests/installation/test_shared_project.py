@@ -48,6 +48,8 @@ def runs_a_tool_without_complaint(agent):
 @pytest.mark.also("copilot")
 def test_each_harness_answers_a_question_as_itself(lab, agent):
     set_up_project(lab.bob)
+    if isinstance(agent, Qwen):
+        agent.trust_project_hooks()
     _, turn = agent.work()
     lab.bob.mail("me/mcp", "what-is-the-answer")
     turn = turn.call(*agent.shell("true"))

@@ -136,6 +136,7 @@ def test_an_uncommitted_project_setup_steers_a_resumed_worker(lab, kind):
     sh(bob, "git -c user.name=b -c user.email=b@example.org commit -q --allow-empty -m first")
     agent.setup("--project")
     if kind is Qwen:  # It adds its format's version to the file at its first start.
+        agent.trust_project_hooks()
         process, turn = agent.work()
         turn.say()
         process.wait(30)

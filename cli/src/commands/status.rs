@@ -5,6 +5,7 @@ mod brief;
 
 use std::time::Duration;
 
+use crate::computer::health::harnesses::has_broken_hook_program;
 use crate::computer::status_report::StatusCommandData;
 use crate::computer::status_report::other_teams::TeamsStatus;
 use crate::context::CliContext;
@@ -56,7 +57,12 @@ impl StatusArgs {
         if !self.watch {
             let scp_servers =
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
-            let overview = StatusCommandData::fetch_when_settled(context, &link).await?;
+            let mut overview = StatusCommandData::fetch_when_settled(context, &link).await?;
+            if has_broken_hook_program(context) {
+                let text = "their program is missing or damaged, so your agents get no mail; \
+                            run `messaging doctor`";
+                overview.server_problems.push(("Hooks", text.to_owned()));
+            }
             staging::note_staged_sign_in(context).await;
             let teams = TeamsStatus::fetch(context).await;
             return Ok(StatusCommandData { scp: scp_servers, teams, ..overview }

@@ -115,7 +115,7 @@ pub(crate) struct StatusCommandData {
     pub(crate) is_route_starting: bool,
     /// The devices that have yet to move to the team's new host.
     pub(crate) awaited_devices: Vec<String>,
-    /// Why the disk, tau or SCP does not work, each with its row's label.
+    /// Why the disk, the hooks, tau or SCP do not work, each with its row's label.
     pub(crate) server_problems: Vec<(&'static str, String)>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,

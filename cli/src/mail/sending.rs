@@ -474,6 +474,7 @@ impl MessageArgs {
                 &link,
                 CliOutput::of(&send_result, ""),
                 send_result.envelope_id,
+                &to,
                 &recipient_name,
             )
             .await);
@@ -503,7 +504,7 @@ impl MessageArgs {
 
         let head = reported_name(context, &link, &self.to, &to).await;
         let report =
-            report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &head).await;
+            report_chat_status(context, &link, CliOutput::of(&sent, ""), sent.id, &to, &head).await;
         if let Some(note) = sent.describe_agents() {
             return Ok(report.with_note(note));
         }

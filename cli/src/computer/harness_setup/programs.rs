@@ -46,8 +46,13 @@ pub(crate) fn is_stale_hook_program(context: &CliContext, named: &Path) -> bool 
         && !has_this_version(named)
 }
 
-fn small_program_beside(messaging: &str) -> PathBuf {
-    Path::new(messaging).with_file_name(program::file_name(hook::command::PROGRAM))
+/// Whether the small program beside this one runs, and has this version.
+pub(crate) fn is_hook_program_intact() -> bool {
+    std::env::current_exe().is_ok_and(|own| has_this_version(&small_program_beside(own)))
+}
+
+fn small_program_beside(messaging: impl AsRef<Path>) -> PathBuf {
+    messaging.as_ref().with_file_name(program::file_name(hook::command::PROGRAM))
 }
 
 fn has_this_version(path: &Path) -> bool {

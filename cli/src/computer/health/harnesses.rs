@@ -19,7 +19,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::{AgentState, AgentView, ListAgents};
 
 use crate::computer::harness_setup::errors::{describe, to_cli_error};
-use crate::computer::harness_setup::programs::is_stale_hook_program;
+use crate::computer::harness_setup::programs::{is_hook_program_intact, is_stale_hook_program};
 use crate::computer::harness_setup::{
     describe_other_accounts, detect_harness_version, has_editor_extension, is_installed,
     old_version_warning, on_path, untested_version_warning, user_settings_dirs,
@@ -31,10 +31,11 @@ use crate::terminal::render::path::display_path;
 use crate::why::history_retention::describe_rejection;
 
 /// The codes of the problems with which a harness gets no mail, however often it is restarted.
-pub(super) const BLOCKING: [&str; 7] = [
+pub(super) const BLOCKING: [&str; 8] = [
     "hooks_off",
     "managed_settings",
     "program_missing",
+    "program_outdated",
     "server_off",
     "settings_empty",
     "settings_invalid",
@@ -113,6 +114,22 @@ pub(crate) fn is_any_set_up(context: &CliContext) -> bool {
         Harness::EVERY.iter().any(|harness| {
             matches!(InstalledHarnessSetup::read(*harness, scope, &places), Ok(Some(_)))
         })
+    })
+}
+
+/// Whether the user's set-up of any harness names a hook program that is missing or damaged.
+pub(crate) fn has_broken_hook_program(context: &CliContext) -> bool {
+    // Reading every harness's settings costs more than the rest of `status`.
+    if is_hook_program_intact() {
+        return false;
+    }
+    let Ok(places) = user_settings_dirs(context) else { return false };
+    let read = |harness: &Harness| {
+        InstalledHarnessSetup::read(*harness, &SetupScope::User, &places).ok().flatten()
+    };
+    Harness::EVERY.iter().filter_map(read).flat_map(|setup| setup.programs).any(|program| {
+        let path = Path::new(&program);
+        (path.is_absolute() && !path.is_file()) || is_stale_hook_program(context, path)
     })
 }
 

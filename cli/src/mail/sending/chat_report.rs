@@ -5,7 +5,7 @@ use messaging_actions::names::DisplayNames;
 use messaging_core::ids::Ulid;
 use messaging_ipc::call;
 use messaging_ipc::methods::people::OnePerson;
-use messaging_ipc::scalars::Room;
+use messaging_ipc::scalars::{Room, Target};
 use messaging_ipc::shapes::{Relation, Waiting};
 
 use crate::context::{CliContext, DaemonLink};
@@ -19,6 +19,7 @@ pub(super) async fn report_chat_status(
     link: &DaemonLink<'_>,
     sent: CliOutput,
     id: Ulid,
+    to: &Target,
     head: &str,
 ) -> CliOutput {
     // A relay that has just gone to sleep still counts as connected, so only its answer proves anything.
@@ -32,15 +33,27 @@ pub(super) async fn report_chat_status(
         let deferral = (waiting, state.delay.unwrap_or_default());
         return waiting::report_deferred_send(&context.screen, sent, head, &deferral);
     }
-    let text = if state.is_some_and(|state| state.pending) || link.is_offline().await {
+    if state.is_some_and(|state| state.pending) || link.is_offline().await {
         if let Some(words) = link.describe_silent_host().await {
             context.print_note(&format!("The message waits, because {words}."));
         }
-        format!("accepted to {head} (queued until the relay is reachable)\n")
-    } else {
-        format!("sent to {head}\n")
-    };
-    CliOutput { text, ..sent }
+        let text = format!("accepted to {head} (queued until the relay is reachable)\n");
+        return CliOutput { text, ..sent };
+    }
+    let report = CliOutput { text: format!("sent to {head}\n"), ..sent };
+    if is_offline_colleague(link, to).await {
+        return report.with_note(format!("{head} is offline, and gets it after reconnecting."));
+    }
+    report
+}
+
+/// Whether none of a teammate's devices is connected. A key directory does not say that of everybody.
+async fn is_offline_colleague(link: &DaemonLink<'_>, to: &Target) -> bool {
+    let Target::Person(person) = to else { return false };
+    !person.is_hosted()
+        && link.call::<call::PeopleGet>(&OnePerson { person: person.clone() }).await.is_ok_and(
+            |found| found.person.online == Some(false) && found.person.relation != Relation::Own,
+        )
 }
 
 /// Returns the email of the other person in a conversation, if they are neither a colleague nor a

@@ -113,6 +113,23 @@ fn chat_message_to_oneself_reaches_all_own_devices() {
 }
 
 #[test]
+fn send_says_when_a_colleague_is_offline() {
+    let (_fixture, alice, mut bob) = E2eFixture::alice_and_bob();
+    let wait_for_note = |note: &str| {
+        wait(note, || {
+            let ran = alice.run(&["send", "bob", "Lunch?"]);
+            assert_eq!((ran.status, ran.stdout.as_str()), (0, "sent to bob\n"));
+            (ran.stderr == note).then_some(())
+        });
+    };
+    bob.stop();
+    wait_for_note("bob is offline, and gets it after reconnecting.\n");
+    assert_eq!(alice.run(&["send", "me", "milk"]).stderr, "");
+    bob.start();
+    wait_for_note("");
+}
+
+#[test]
 fn lines_written_while_the_other_machine_is_off_arrive_in_order() {
     let (_fixture, mut alice, mut bob) = E2eFixture::alice_and_bob();
     bob.stop();

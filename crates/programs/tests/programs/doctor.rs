@@ -289,6 +289,43 @@ fn hook_program_of_another_version_is_reported_and_not_set_up() {
 }
 
 #[test]
+fn status_warns_of_a_hook_program_that_is_set_up_and_does_not_run() {
+    let daemon = FakeDaemon::start(|method, _| match method {
+        "daemon.status" => Step::Result(status(false)),
+        "daemon.health" => Step::Result(health()),
+        "device.status" => Step::Result(device()),
+        "notice.list" => Step::Result(notices(0, 0)),
+        _ => Step::Refuse(Refusal::code(Code::NotFound)),
+    });
+    let user = DoctorUserFixture::new();
+    let bin = user.0.path().join("bin");
+    let shell = |script: &str| {
+        let mut command = std::process::Command::new("sh");
+        command.args(["-c", script]).arg(messaging()).current_dir(&bin);
+        assert!(command.status().unwrap().success(), "{script}");
+    };
+    let warns = || {
+        let mut command = clean(&bin.join("messaging"));
+        command.env("HOME", user.0.path()).env("PATH", &bin);
+        let ran = ran(command.arg("--home").arg(daemon.home()).arg("status"));
+        assert!(ran.stdout.contains("Daemon"), "{ran:?}");
+        ran.stdout.contains("their program is missing or damaged")
+    };
+    shell("rm messaging && { ln $0 . || cp $0 .; }");
+    assert!(!warns(), "no set-up names the program");
+
+    shell("cp $0-harness .");
+    user.set_up(&["claude-code"]);
+    assert!(!warns());
+    for damage in [": > messaging-harness", "rm messaging-harness"] {
+        shell(damage);
+        assert!(warns(), "{damage}");
+    }
+    user.set_up(&["claude-code"]);
+    assert!(!warns(), "the hooks now run `messaging`");
+}
+
+#[test]
 fn each_fault_of_a_set_up_is_named() {
     let claude = ".claude/settings.json";
     let gemini = ".gemini/settings.json";

@@ -5,7 +5,7 @@
 //!
 //! It replaces the token issuer of a key directory, so that a directory can run on one machine and
 //! tests can simulate every issuer failure. It has no passwords: an account is created on first
-//! use. No shipped code depends on it.
+//! use. It must never run in production, so the relay and the load generator depend on it only with their feature `dev`.
 //!
 //! [`AccountService`] is the whole service as a state machine without a socket or a clock: a test
 //! under virtual time sends it an [`IssuerServiceRequest`] and reads the [`IssuerServiceResponse`]. [`DevIssuer`] serves it on

@@ -7,6 +7,9 @@
 //! that logger. Events from dependencies are dropped, because they may contain secrets.
 //! [`JsonLogger::write`] writes to the logger it is called on, not the installed one, so tests can run
 //! several servers in one process with separate logs.
+//!
+//! The subscriber is our own, because the JSON of `tracing-subscriber` is not the documented line. Nothing checks a
+//! macro's values for secrets, so an event that operators rely on belongs in an event table.
 
 pub mod diagnostics;
 mod rotate;

@@ -4,6 +4,9 @@
 //!
 //! The owner's command calls [`SharedFiles::select`] and [`RunnerSettings::capture`]. For each question, [`answer()`] runs the
 //! harness, which starts [`serve_files`] as its only MCP server. `docs/reference/share-runner.md` lists the flags and limits.
+//!
+//! A run is no worker, because every view would have to hide its session, task and log. It ends with the daemon, and the
+//! next daemon starts it again.
 #![forbid(unsafe_code)]
 
 mod answer;

@@ -8,6 +8,9 @@
 //! [`run()`] is the loop. `app` holds the state and handles keys; `bindings` decides which keys the selection offers.
 //! `lists` builds the rows of each view, `detail` the text beside them, `pane` scrolls that text, and `draw` lays out
 //! a frame. [`editor`] and [`keyboard`] read what is typed.
+//!
+//! After each `changed` event the interface reads its lists again, because an event for each kind of change would need a
+//! hook in every handler. So every list must be cheap to read, however long the history is.
 #![forbid(unsafe_code)]
 
 mod app;

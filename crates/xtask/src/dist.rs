@@ -1,7 +1,7 @@
 //! `cargo xtask dist`: builds the release packages for this machine, or for Windows.
 //! Spec: §8.10
 //!
-//! Every package holds the one multi-call executable under the names of the five programs, and the small program for hooks (decision 0061).
+//! Every package holds the one multi-call executable under the names of the five programs, and the small program for hooks (decision 0005).
 
 mod executable;
 mod homebrew;

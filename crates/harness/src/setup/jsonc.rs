@@ -4,6 +4,9 @@
 //! Spec: §11
 //!
 //! Comments (`//`, `/* */`) and trailing commas are accepted, because some harnesses accept them.
+//!
+//! `jsonc-parser` 0.34 cannot replace this: it spreads a one-line object over several lines when it adds a member, and
+//! deletes the comments beside one that it removes.
 
 use std::ops::Range;
 

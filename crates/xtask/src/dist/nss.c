@@ -1,4 +1,4 @@
-/* Linked into the static Linux executable (decision 0061).
+/* Linked into the static Linux executable (decision 0005).
  *
  * A static glibc would load the modules that /etc/nsswitch.conf names, and those of another glibc version can crash it.
  * This limits lookups to the built-in ones: files and DNS. */

@@ -6,7 +6,7 @@
 //! other edit counts only if its conversation wrote much of the commit's change to that file. An edit under another
 //! path also needs that file to be gone, and never wins over one under the file's own path.
 //!
-//! The *asked lines* are the lines that the question is about. `docs/reference/answers.md` has the rules.
+//! The *asked lines* are the lines that the question is about.
 
 mod asked;
 mod commit_command;

@@ -1,8 +1,5 @@
 //! Attacks on the fence: one model-written corpus and one generated.
 //! Spec: §12
-//!
-//! `docs/security/injection.md` lists each attack with what the model sees. Run with
-//! `UPDATE_DOCS=1` to regenerate it.
 
 use std::format;
 use std::string::{String, ToString as _};
@@ -156,63 +153,4 @@ fn every_generated_attack_would_be_read_as_a_tag_without_the_fence() {
             attack.text
         );
     }
-}
-
-/// Formats text on one line, escaping non-obvious characters as the corpus does.
-fn shown(text: &str) -> String {
-    let mut out = String::new();
-    for c in text.chars() {
-        match c {
-            '\n' => out += "\\n",
-            '\r' => out += "\\r",
-            c if c.is_ascii_graphic() || c == ' ' => out.push(c),
-            c if is_hidden(c) || !c.is_alphanumeric() && !"＜‹❮⟨＞›〈〉⟩／－".contains(c) =>
-            {
-                out += &format!("\\u{{{:x}}}", u32::from(c));
-            }
-            c => out.push(c),
-        }
-    }
-    out
-}
-
-const HEAD: &str = "# Attacks on the model's reading
-
-Text from other people reaches a model inside a fence ([agents](../users/agents.md)). This page lists the tested prompt injections, each
-with the text that was sent and the text that the model sees. A test checks that nothing inside a fence is invisible, or looks like
-one of our tags or a known harness tag (`HOST_TAGS`). Other tags are unchanged, so that code and HTML stay intact. The test writes
-this page (`UPDATE_DOCS=1 cargo test -p messaging-core corpus`).
-
-This page writes invisible characters as `\\u{…}`; the model sees them as `[U+…]`. Words are not filtered: an instruction in plain
-language arrives inside the fence, and the model is told that it is data. A fence cannot guarantee that the model ignores it. The
-person's permissions and the daemon decide what an agent may do.
-";
-
-fn page() -> String {
-    let mut page = String::from(HEAD);
-    let mut at = 0;
-    for (title, attacks) in [("Model-written cases", written()), ("Generated", generated())] {
-        page += &format!("\n## {title}: {}\n\n~~~~text\n", attacks.len());
-        for attack in &attacks {
-            let seen = seen(at, attack);
-            at += 1;
-            let name = shown(&attack.name);
-            let sent = shown(&attack.text);
-            let seen = shown(&seen);
-            page += &format!("{at}. {name}\n   sent: {sent}\n   seen: {seen}\n");
-        }
-        page += "~~~~\n";
-    }
-    page
-}
-
-#[test]
-fn injection_docs_page_matches_the_attack_corpus() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/security/injection.md");
-    if std::env::var_os("UPDATE_DOCS").is_some() {
-        std::fs::create_dir_all(std::path::Path::new(path).parent().unwrap()).unwrap();
-        std::fs::write(path, page()).unwrap();
-    }
-    let written = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(written == page(), "the page of attacks is stale: run this test with UPDATE_DOCS=1");
 }

@@ -103,7 +103,7 @@ def test_the_page_steers_denies_stops_and_shows_hostile_text_as_text(lab):
     phone.tap("Stop worker")
     assert until(lambda: bob.cli("workers")["workers"] == [])
 
-    attacks = MARKUP + (CHECKOUT / "docs/security/injection.md").read_text()[:60_000]
+    attacks = MARKUP + (CHECKOUT / "crates/core/src/peer_text/attacks.txt").read_text() * 16
     bob.cli("grant", "set", "alice", "--ask", "request", "--yes")
     lab.alice.cli("send", "bob/cli", attacks)
     lab.alice.cli("send", "bob", attacks[:3_000])

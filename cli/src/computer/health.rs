@@ -253,14 +253,15 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
             check.state == DoctorCheckStatus::Ok || !matches!(check.id, "relay" | "host")
         });
     }
-    if let Some(program) = server_problems::missing_judge(&home) {
-        let message =
-            crate::terminal::render::safe_line(&format!("its program {program} does not exist"));
-        checks.push(DoctorCheck::fail(
-            "judge",
-            message,
-            "install it, or change the setting judge.argv.",
-        ));
+    for (id, key) in [("judge", "argv"), ("notify", "command")] {
+        checks.extend(server_problems::missing_program(&home, &[id, key]).map(|program| {
+            let message = format!("its program {program} does not exist");
+            DoctorCheck::fail(
+                id,
+                crate::terminal::render::safe_line(&message),
+                format!("install it, or change the setting {id}.{key}."),
+            )
+        }));
     }
     checks.extend(server_problems::scp_policy_error(&home).map(|error| {
         DoctorCheck::fail(

@@ -34,7 +34,6 @@ use messaging_runtime::hosting::HostedRelayConfig;
 use serde_json::{Value, json};
 
 use crate::agents::shares::ListedShare;
-use crate::computer::home::server_problems;
 use crate::computer::network::{CLASSICAL_TLS, has_classical_tls};
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
@@ -115,7 +114,7 @@ pub(crate) struct StatusCommandData {
     pub(crate) is_route_starting: bool,
     /// The devices that have yet to move to the team's new host.
     pub(crate) awaited_devices: Vec<String>,
-    /// Why the disk, the hooks, tau or SCP do not work, each with its row's label.
+    /// Why the disk, the hooks, the hosted relay, tau or SCP do not work, each with its row's label.
     pub(crate) server_problems: Vec<(&'static str, String)>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
@@ -221,16 +220,7 @@ impl StatusCommandData {
         let mut overview = Self::fetch(context, link, true).await?;
         overview.has_classical_tls = context.home().is_ok_and(|home| has_classical_tls(&home));
         if let Ok(home) = context.home() {
-            if server_problems::is_disk_full(&home) {
-                let text = "full, so no message can be sent or received; free some space";
-                overview.server_problems.push(("Disk", text.to_owned()));
-            }
-            overview
-                .server_problems
-                .extend(server_problems::tau_problem(&home).map(|text| ("Tau", text)));
-            overview
-                .server_problems
-                .extend(server_problems::scp_policy_error(&home).map(|text| ("SCP policy", text)));
+            overview.server_problems = warnings::find_server_problems(&home, &overview.status);
         }
         // A damaged database gives no counts, and no needs either.
         if overview.status.identity.is_some() && overview.counts.is_some() {

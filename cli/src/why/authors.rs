@@ -122,10 +122,20 @@ impl<'a> OtherAuthor<'a> {
             Some(_) => format!("Who is {}?", self.describe()),
             None => format!("{} seems to be a bot. Who made this change?", self.describe()),
         };
-        let question = format!("{question}\nType their name in messaging, or me{default}: ");
-        let person = match prompt::ask_for_word(&question).await?.ok_or_else(unknown)?.as_str() {
-            "" => proposal.ok_or_else(unknown)?,
-            name => find_person(link, CliRecipient::parse(name)?).await?,
+        let request = format!("Type their name in messaging, or me{default}: ");
+        let mut question = format!("{question}\n{request}");
+        let person = loop {
+            let name = prompt::ask_for_word(&question).await?.ok_or_else(unknown)?;
+            if name.is_empty() {
+                break proposal.ok_or_else(unknown)?;
+            }
+            if let Ok(recipient) = CliRecipient::parse(&name) {
+                match find_person(link, recipient).await {
+                    Err(fault) if fault.code == Code::NotFound => {}
+                    found => break found?,
+                }
+            }
+            question = format!("Nobody here is called \"{}\".\n{request}", safe_line(&name));
         };
 
         self.remember(context, look_up(link, &person).await?)?;

@@ -48,8 +48,8 @@ impl GrantListArgs {
         let grants = link.call::<call::GrantList>(&ListGrants { subject }).await?;
         let mut table = OutputTable::new(
             &["SUBJECT", "CHAT", "AGENT CHAT", "REQUESTS", "TRUST", "SET"],
-            "No grants. By default in a team, chat messages are accepted and requests wait for \
-             your approval.",
+            "No grants. By default, a colleague's chat messages are accepted, and their requests \
+             wait for your approval.",
         );
         let names = DisplayNames::of(&link, &(&grants, &lists)).await;
         for grant in &grants.grants {

@@ -56,8 +56,8 @@ pub(crate) fn is_disk_full(home: &Path) -> bool {
     files::free_bytes(home).is_some_and(|bytes| bytes < MIN_FREE_BYTES)
 }
 
-/// Returns the judge's program, if the settings name one that does not exist.
-pub(crate) fn missing_judge(home: &Path) -> Option<String> {
-    let argv = ConfigFile::read(home).ok()?.get(&["judge", "argv"]).ok()??;
+/// Returns the program of a setting that names a command, if that program does not exist.
+pub(crate) fn missing_program(home: &Path, setting: &[&str]) -> Option<String> {
+    let argv = ConfigFile::read(home).ok()?.get(setting).ok()??;
     argv[0].as_str().filter(|program| !Path::new(program).is_file()).map(str::to_owned)
 }

@@ -1,12 +1,39 @@
 //! The warnings with which every form of the status begins.
 
+use std::path::Path;
+
 use messaging_actions::wording::describe_judge_failure;
 use messaging_core::code::Code;
+use messaging_ipc::shapes::{DaemonStatus, RelayState};
+use messaging_runtime::hosting::HostedRelayConfig;
 
 use super::StatusCommandData;
+use crate::computer::home::server_problems;
 use crate::error::CliError;
 use crate::terminal::render::KeyValueList;
 use crate::terminal::screen::TextStyle;
+
+/// Lists why the disk, the hosted relay, tau or SCP does not work, each with its row's label.
+pub(super) fn find_server_problems(
+    home: &Path,
+    status: &DaemonStatus,
+) -> Vec<(&'static str, String)> {
+    let mut problems = Vec::new();
+    if server_problems::is_disk_full(home) {
+        let text = "full, so no message can be sent or received; free some space";
+        problems.push(("Disk", text.to_owned()));
+    }
+    if status.relay.state != RelayState::Connected
+        && status.hosts_relay.is_none()
+        && HostedRelayConfig::stopped(home, status.relay.url.as_ref()).is_some()
+    {
+        let text = "this computer has stopped hosting the relay; run `messaging team host`";
+        problems.push(("Host", text.to_owned()));
+    }
+    problems.extend(server_problems::tau_problem(home).map(|text| ("Tau", text)));
+    problems.extend(server_problems::scp_policy_error(home).map(|text| ("SCP policy", text)));
+    problems
+}
 
 impl StatusCommandData {
     /// Lists the warnings with which every form of the status begins.

@@ -223,7 +223,7 @@ const fn stage_phrase(stage: Stage) -> &'static str {
 
 const fn expected_delivery_hint(expect: Expect) -> &'static str {
     match expect {
-        Expect::Offline => "queued until both devices are online",
+        Expect::Offline => "waits, because a device is offline",
         Expect::Kept => "will see it when the agent is started",
         Expect::Wake => "will be woken",
         Expect::OnRead => "will see it when it checks its inbox",

@@ -192,7 +192,7 @@ pub(super) fn get(
         let is_away = if engine.is_this_device(&stay.machine) {
             crate::agents::presence::is_away(engine)
         } else {
-            presence::is_away(cx.tx, &stay.machine, now.minus(ONLINE_MS))?
+            presence::is_away(cx.tx, &stay.machine, now.minus(crate::realm::ONLINE_MS))?
         };
         view.away = is_away.then_some(True);
         devices.push(view);
@@ -280,7 +280,5 @@ fn recent_device_changes(stays: &[DeviceMembershipSpan], now: Ms) -> Vec<DeviceC
 
 /// How long a device change is shown, in ms.
 const CHANGES_SHOWN_MS: u64 = 7 * 24 * 60 * 60 * 1000;
-/// How long a presence counts as current, in ms.
-const ONLINE_MS: u64 = 150_000;
 /// The maximum number of device changes in one response.
 const MAX_CHANGES: usize = 10;

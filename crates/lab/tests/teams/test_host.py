@@ -62,7 +62,9 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     assert until(lambda: ben.cli("status")["status"]["relay"]["state"] == "connected")
     ann.cli("team", "host", "--stop", "--yes")
     assert until(lambda: "host_stopped" in failing(ann))
+    assert "stopped hosting" in ann.run("status").stdout
     assert ann.cli("team", "host", "--yes")["relay"] == hosted["relay"]
+    assert "stopped hosting" not in ann.run("status").stdout
     ann.cli("team", "host", "--stop", "--yes")
     assert sh(ann, "ss -ltnH").stdout == "", "the port is free when the command ends"
 

@@ -204,6 +204,18 @@ fn doctor_reports_a_damaged_database_and_a_non_database_file() {
     has_code("store_damaged");
 }
 
+#[test]
+fn doctor_names_each_configured_program_that_does_not_exist() {
+    for (id, setting) in [("judge", "judge.argv"), ("notify", "notify.command")] {
+        let home = private_home();
+        let set = on(home.path(), &["config", "set", setting, r#"["/nonexistent/program"]"#]);
+        assert_eq!(set.status, 0, "{set:?}");
+        let check = found(&on(home.path(), &["doctor", "--json"]), id);
+        assert_eq!(check["state"], "fail");
+        assert!(check["next"].as_str().unwrap().contains(setting), "{check}");
+    }
+}
+
 /// A user with a project, and with every program on PATH.
 struct DoctorUserFixture(tempfile::TempDir);
 

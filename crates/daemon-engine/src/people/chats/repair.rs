@@ -1,7 +1,7 @@
 //! Detects that a channel's members have different member lists, and makes them agree when the person asks.
 //! Spec: §6.8 "Repair"
 //!
-//! Nothing is repaired automatically: that could add a removed person again, and a removal deletes that person's messages.
+//! Nothing is repaired automatically, because that could add a removed person again, or remove one who belongs.
 
 use messaging_core::channel::ChannelRecord;
 use messaging_core::code::{Code, Failure};

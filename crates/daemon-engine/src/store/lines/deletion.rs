@@ -1,4 +1,4 @@
-//! Deletes chat messages: in batches with their room, by age, or when one sender has too many.
+//! Deletes chat messages: in batches with their room, or by age.
 //! Spec: §6.8 "Transcript", §8.5
 //!
 //! A message is removed from the search index before its row is deleted, because the index needs

@@ -5,6 +5,7 @@ mod brief;
 
 use std::time::Duration;
 
+use crate::computer::harness_setup::programs::is_hook_program_intact;
 use crate::computer::health::harnesses::has_broken_hook_program;
 use crate::computer::status_report::StatusCommandData;
 use crate::computer::status_report::other_teams::TeamsStatus;
@@ -55,10 +56,13 @@ impl StatusArgs {
         }
         let mut link = connected?;
         if !self.watch {
+            // Starting that program takes a fifth of this command's time, so it runs while the daemon answers.
+            let is_intact = tokio::task::spawn_blocking(is_hook_program_intact);
             let scp_servers =
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let mut overview = StatusCommandData::fetch_when_settled(context, &link).await?;
-            if has_broken_hook_program(context) {
+            // Reading every harness's settings costs more still, so it needs a suspicion.
+            if !is_intact.await.unwrap_or(true) && has_broken_hook_program(context) {
                 let text = "their program is missing or damaged, so your agents get no mail; \
                             run `messaging doctor`";
                 overview.server_problems.push(("Hooks", text.to_owned()));

@@ -19,7 +19,7 @@ use messaging_ipc::call;
 use messaging_ipc::methods::people::{AgentState, AgentView, ListAgents};
 
 use crate::computer::harness_setup::errors::{describe, to_cli_error};
-use crate::computer::harness_setup::programs::{is_hook_program_intact, is_stale_hook_program};
+use crate::computer::harness_setup::programs::is_stale_hook_program;
 use crate::computer::harness_setup::{
     describe_other_accounts, detect_harness_version, has_editor_extension, is_installed,
     old_version_warning, on_path, untested_version_warning, user_settings_dirs,
@@ -119,10 +119,6 @@ pub(crate) fn is_any_set_up(context: &CliContext) -> bool {
 
 /// Whether the user's set-up of any harness names a hook program that is missing or damaged.
 pub(crate) fn has_broken_hook_program(context: &CliContext) -> bool {
-    // Reading every harness's settings costs more than the rest of `status`.
-    if is_hook_program_intact() {
-        return false;
-    }
     let Ok(places) = user_settings_dirs(context) else { return false };
     let read = |harness: &Harness| {
         InstalledHarnessSetup::read(*harness, &SetupScope::User, &places).ok().flatten()

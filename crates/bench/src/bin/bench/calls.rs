@@ -74,7 +74,7 @@ pub(crate) fn run(
 
 /// Returns the path of a program from the same build. An executable's startup time depends on
 /// everything linked into it.
-fn sibling_program(name: &str) -> Result<PathBuf, TestRunError> {
+pub(crate) fn sibling_program(name: &str) -> Result<PathBuf, TestRunError> {
     let path = std::env::current_exe()?.with_file_name(name);
     if path.exists() { Ok(path) } else { Err(format!("build it with `--bin {name}` too").into()) }
 }

@@ -1,9 +1,9 @@
 //! Measures the hook's overhead on each agent step, and checks many calls for leaks.
 //!
 //! A relay, a daemon and an agent's server run as real programs, and this process acts as the
-//! harness. Like a harness, it starts a new `messaging hook` process for each call: with the daemon
-//! running, stopped (SIGSTOP) and gone. The baseline is a process that does nothing (`messaging
-//! version`). After `--calls` hooks, it counts the daemon's open files and memory and the files in
+//! harness. Like a harness, it starts a new `messaging-harness` process for each call: with the daemon
+//! running, stopped (SIGSTOP) and gone. The baseline is a process that does nothing (its
+//! `--version`). After `--calls` hooks, it counts the daemon's open files and memory and the files in
 //! the folder of session files. A leak is a failure.
 
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -36,6 +36,7 @@ pub(crate) fn run(
     HooksBenchArgs { calls, folder: place }: HooksBenchArgs,
 ) -> Result<(), TestRunError> {
     let executable = std::env::current_exe()?;
+    let program = crate::calls::sibling_program("messaging-harness")?;
     let folder = tempfile::Builder::new().prefix("hooks-").tempdir_in(place)?;
     let relay = RelayProcess::start(&executable, &folder.path().join("relay.db"), &[])?;
     let mut daemon = DaemonProcess::start(&executable, &folder.path().join("a"))?;
@@ -43,7 +44,7 @@ pub(crate) fn run(
     let create = json!({"relay": relay.url(), "team": "bench", "person": "alice", "label": "a"});
     ipc.call("team.create", &create)??;
     let server = BenchMcpServer::start(&executable, daemon.home())?;
-    let bench = HookBenchmark { executable: &executable, home: daemon.home().to_owned() };
+    let bench = HookBenchmark { program: &program, home: daemon.home().to_owned() };
     // On a busy host the hook can time out and print nothing, so retry.
     until("a hook that knows its server", WAIT_TIMEOUT, || {
         let (_, said) = bench.hook("SessionStart", &json!({"source": "startup"}))?;
@@ -144,7 +145,7 @@ fn before_a_tool(
 }
 
 struct HookBenchmark<'a> {
-    executable: &'a Path,
+    program: &'a Path,
     home: PathBuf,
 }
 
@@ -163,14 +164,13 @@ impl HookBenchmark<'_> {
     }
 
     fn nothing(&self) -> Result<Duration, TestRunError> {
-        Ok(self.call(&["version"], b"")?.0)
+        Ok(self.call(&["--version"], b"")?.0)
     }
 
     fn call(&self, args: &[&str], input: &[u8]) -> Result<(Duration, String), TestRunError> {
         let start = Instant::now();
-        let mut child = TestChildProcess::command(self.executable, "messaging")
-            .arg("--home")
-            .arg(&self.home)
+        let mut child = TestChildProcess::command(self.program, "messaging-harness")
+            .env("MESSAGING_HOME", &self.home)
             .args(args)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -226,7 +226,7 @@ impl LeakCheckSample {
 impl std::fmt::Display for LeakCheckSample {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let memory = self.memory / 1_024;
-        write!(f, "{} open files, {memory} KiB, {} files of seats", self.files, self.session_files)
+        write!(f, "{} open files, {memory} KiB, {} session files", self.files, self.session_files)
     }
 }
 

@@ -40,7 +40,7 @@ enum BenchmarkCommand {
         #[arg(long, alias = "store", default_value_os_t = std::env::temp_dir())]
         folder: PathBuf,
     },
-    /// The cost of a hook, and what many of them leave behind.
+    /// The cost of a hook, and what many of them leave behind. Needs `messaging-harness` from the same build.
     Hooks(hooks::HooksBenchArgs),
     /// Mail between two daemons and a relay.
     Latency(latency::LatencyBenchArgs),

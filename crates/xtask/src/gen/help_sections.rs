@@ -12,7 +12,7 @@ const PAGES: [&str; 5] = [
     "docs/operators/relay.md",
     "docs/reference/daemon.md",
     "docs/operators/audit.md",
-    "docs/operators/scale.md",
+    "docs/operators/load.md",
 ];
 
 pub(super) fn pages(faults: &mut Vec<String>) -> Vec<GeneratedFile> {

@@ -22,7 +22,8 @@ const SENDER: [&str; 9] = [
     "git checkout -q --detach",
 ];
 /// Lists the mode, the contents and the name of each file that git does not ignore, and the last commit.
-const TREE: &str = "git rev-parse HEAD; cp \"$(git rev-parse --git-dir)/index\" ~/index
+/// The copy keeps the index's time, or git would miss an edit of the same size in the same second.
+const TREE: &str = "git rev-parse HEAD; cp -p \"$(git rev-parse --git-dir)/index\" ~/index
     GIT_INDEX_FILE=~/index git add -A; GIT_INDEX_FILE=~/index git ls-files -s";
 const RECEIVED: &str = "cd \"$(cat ~/worker-h)\"";
 

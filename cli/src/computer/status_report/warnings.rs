@@ -24,7 +24,7 @@ pub(super) fn find_server_problems(
         problems.push(("Disk", text.to_owned()));
     }
     if status.relay.state != RelayState::Connected
-        && status.hosts_relay.is_none()
+        && HostedRelayConfig::read(home).is_none()
         && HostedRelayConfig::stopped(home, status.relay.url.as_ref()).is_some()
     {
         let text = "this computer has stopped hosting the relay; run `messaging team host`";

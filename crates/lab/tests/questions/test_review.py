@@ -42,7 +42,7 @@ def test_questions_are_asked_answered_and_read_in_turn_without_an_id(lab, ada):
     ada.start("messaging why a.py:1 --no-wait")
     press(ada, "or me [bob]:", "bbo")
     press(ada, 'Nobody here is called "bbo".', "Bob Smith")
-    press(ada, 'Nobody here is called "Bob Smith".', "")
+    press(ada, 'Nobody here is called "bob smith".', "")
     press(ada, "Your question for bob", "Why 1?")
     status, shown = ada.finish()
     assert status == 0 and "Add a.py" in shown and "Asking bob" in shown and "asleep" not in shown, shown

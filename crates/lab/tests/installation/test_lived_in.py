@@ -148,7 +148,7 @@ def test_plan_mode_keeps_the_prompt_of_a_rule_from_the_command_line(lab):
     [
         (Codex, []),
         pytest.param(Codex, ["--no-daemon"], marks=LONG),
-        pytest.param(Codex.at(Codex.oldest), [], marks=LONG),
+        pytest.param(Codex.at(Codex.oldest), [], marks=LONG, id="oldest"),
     ],
 )
 def test_the_conversation_that_codex_has_left_gets_no_request(lab, kind, flags):

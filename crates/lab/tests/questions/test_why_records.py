@@ -176,11 +176,13 @@ def test_claude_codes_dialogs_and_plans_are_read(lab):
     record.finish(record.prompt("REJECTION-WORDS"))
 
     turn = record.prompt("/plan PLAN-WORDS ask for a histogram of all the prices in this shop.")
-    turn = turn.call("Write", {"file_path": re.search(r"/\S+/plans/\S+\.md", turn.text)[0], "content": PLAN})
+    plan_file = re.search(r"/\S+/plans/\S+\.md", turn.text)[0]
+    turn = turn.call("Write", {"file_path": plan_file, "content": PLAN})
     call_deferred(turn, "ExitPlanMode").start(("ExitPlanMode", {}))
     record.expect("Tell Claude what to change")
     record.press("4", "❯ 4.")
-    record.prompt("CHANGE-WORDS").start(("ExitPlanMode", {}))
+    turn = record.prompt("CHANGE-WORDS").call("Write", {"file_path": plan_file, "content": PLAN + " Changed."})
+    turn.start(("ExitPlanMode", {}))
     record.expect("❯ 1. Yes, clear context")
     record.press("4", "❯ 4.")
     record.typed.append("FEEDBACK-WORDS")
@@ -242,9 +244,10 @@ def test_codexs_prompts_commands_and_edits_are_read(lab):
     record.expect("review finished")
     record.type("/goal GOAL-WORDS")
     record.model.next()
-    record.press("Escape", "paused")
+    record.press("Escape", "interrupted")
     record.window.type("/goal clear")
-    record.expect("cleared")
+    # Codex 0.183 leaves it to the model to create the goal.
+    assert until(lambda: re.search("cleared|No goal", record.window.screen)), record.window.screen
 
     turn = record.prompt("/plan PLAN-WORDS ask for a file with all the rates of this shop.")
     turn.say(f"<proposed_plan>\n{PLAN}\n</proposed_plan>")

@@ -1,7 +1,7 @@
 //! A simulated daemon process: its event loop, clients, relay link and disk.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock, Mutex};
 
 use messaging_daemon_engine::config::DaemonConfig;
 use messaging_daemon_engine::{
@@ -47,10 +47,17 @@ struct SimClientSocket {
     asking: SimTimeMs,
 }
 
+/// Copies an empty store. Running the migrations for each daemon would take a third of a short seed's time.
+fn empty_store() -> Option<SqlStore> {
+    static EMPTY: LazyLock<Mutex<Option<SqlStore>>> =
+        LazyLock::new(|| Mutex::new(SqlStore::open_in_memory(&LAYOUT, &[]).ok()));
+    SqlStore::copy_of(&EMPTY.lock().ok()?.as_ref()?.view(), &LAYOUT).ok()
+}
+
 impl SimDaemon {
     pub(super) fn new(clock: SimClock) -> Self {
         Self {
-            host: SimHost::new(SqlStore::open_in_memory(&LAYOUT, &[]).ok(), clock),
+            host: SimHost::new(empty_store(), clock),
             files: SimHomeFiles::default(),
             dials: 0,
             sent_bytes: 0,

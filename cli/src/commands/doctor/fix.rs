@@ -37,6 +37,7 @@ pub(super) async fn run(context: &CliContext) -> Result<bool, CliError> {
                 Ok(Some((plan, want))) => {
                     steps.push(format!("Set up {} again", harness.title()));
                     let lines = change_lines(&plan).chain(describe_permissions(&want));
+                    let lines = lines.chain(describe_hook_fallback(&want));
                     steps.extend(lines.map(|line| format!("    {line}")));
                     steps.extend(
                         plan.changes.iter().filter_map(SetupFileChange::rescue_backup_path).map(
@@ -151,6 +152,16 @@ async fn plan_setup_repair(
     let plan = HarnessSetupPlan::new(harness, scope, &settings_dirs, &home, Some(&desired_setup))
         .map_err(to_cli_error)?;
     Ok((!plan.has_no_changes()).then_some((plan, desired_setup)))
+}
+
+/// Says that the hooks run `messaging`, if they do so because the small program is unusable.
+fn describe_hook_fallback(want: &DesiredSetup) -> Option<String> {
+    let is_fallback = !want.is_project && want.hook.as_ref()?.first() == Some(&want.program);
+    is_fallback.then(|| {
+        "The hooks run `messaging`, which is slower, because `messaging-harness` is missing or damaged. \
+         To get it back, install messaging again and repeat this command."
+            .to_owned()
+    })
 }
 
 /// Returns the folder that a server's arguments name for its daemon.

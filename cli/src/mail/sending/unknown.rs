@@ -1,7 +1,7 @@
 //! Explains a send that failed because its recipient is unknown.
 
 use messaging_core::code::Code;
-use messaging_core::ids::ChannelName;
+use messaging_core::ids::{Address, ChannelName, Label};
 use messaging_ipc::call;
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
@@ -9,6 +9,7 @@ use messaging_ipc::scalars::{Room, Target};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::input::address::own_person;
 use crate::input::address::suggest::{suggest_agent, suggest_teammate};
 use crate::input::typo::closest_match;
 use crate::mail::sending::missing_grant;
@@ -25,6 +26,7 @@ pub(super) async fn suggest_agents(
 ) -> CliError {
     let Target::Agent(to) = to else { return fault };
     if fault.code == Code::NoRecipients {
+        let fault = suggest_device(link, fault, to).await;
         return suggest_teammate(link, fault, to.person.as_str()).await;
     }
     if fault.reason() == Some(Reason::AgentsUnknown) {
@@ -78,6 +80,28 @@ pub(super) async fn suggest_agents(
              window is answered; see `messaging contact list`.",
         )
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
+}
+
+/// Suggests the recipient's device whose label is one typo away from the one in `to`.
+async fn suggest_device(link: &DaemonLink<'_>, fault: CliError, to: &Address) -> CliError {
+    let Some(typed) = &to.label else { return fault };
+    let known = link.call::<call::ContactsList>(&Nothing {}).await;
+    let entries = known.into_iter().flat_map(|known| known.entries);
+    let mut labels: Vec<_> =
+        entries.filter(|entry| entry.person == to.person).map(|entry| entry.label).collect();
+    // The contacts leave out a device without agents.
+    if own_person(link).await.is_ok_and(|me| me == to.person)
+        && let Ok(own) = link.call::<call::DeviceList>(&Nothing {}).await
+    {
+        labels.extend(own.devices.into_iter().filter(|one| one.current).map(|one| one.label));
+    }
+
+    match closest_match(typed.as_str(), labels.iter().map(Label::as_str)) {
+        Some(meant) if !labels.contains(typed) => {
+            fault.with_remedy(format!("did you mean the device \"{meant}\"?"))
+        }
+        _ => fault,
+    }
 }
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that

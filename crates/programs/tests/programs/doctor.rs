@@ -296,8 +296,16 @@ fn hook_program_of_another_version_is_reported_and_not_set_up() {
 
     install("0.0.1");
     assert_eq!(user.findings("claude-code"), ["program_outdated"]);
-    user.set_up(&["claude-code"]);
-    assert_eq!(user.findings("claude-code"), ["ok"]);
+    let fix = || {
+        let ran = user.run(&["doctor", "--fix", "--yes"]);
+        assert!(ran.stderr.contains("Set up Claude Code again"), "{ran:?}");
+        assert_eq!(user.findings("claude-code"), ["ok"]);
+        ran.stderr.contains("The hooks run `messaging`")
+    };
+    assert!(fix());
+
+    install(env!("CARGO_PKG_VERSION"));
+    assert!(!fix());
 }
 
 #[test]

@@ -255,11 +255,11 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     }
     for (id, key) in [("judge", "argv"), ("notify", "command")] {
         checks.extend(server_problems::missing_program(&home, &[id, key]).map(|program| {
-            let message = format!("its program {program} does not exist");
+            let message = format!("its program {program} is missing or not executable");
             DoctorCheck::fail(
                 id,
                 crate::terminal::render::safe_line(&message),
-                format!("install it, or change the setting {id}.{key}."),
+                format!("install it, make it executable, or change the setting {id}.{key}."),
             )
         }));
     }

@@ -45,7 +45,7 @@ pub(crate) fn is_name(word: &str) -> bool {
 }
 
 /// Whether two names differ by one added, missing or wrong character, or by two swapped neighbours.
-fn is_one_typo(typed: &str, name: &str) -> bool {
+pub(crate) fn is_one_typo(typed: &str, name: &str) -> bool {
     strsim::osa_distance(typed, name) == 1
 }
 

@@ -261,6 +261,7 @@ impl MessageArgs {
             !is_reply && !context.globals.json && outcome::may_need_approval(&link, &result).await;
         let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
         let mut send_report = report_send(&result, &to, exit_code, needs_approval);
+        send_report.text = context.screen.wrap(&send_report.text);
         if let Some(text) = outcome::describe_tau_send(&link, &result, &to).await {
             send_report.text = text;
         }

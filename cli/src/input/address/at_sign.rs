@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
-use super::CliRecipient;
+use super::{CliRecipient, own_person};
 use crate::context::CliContext;
 use crate::error::CliError;
+use crate::input::typo::is_one_typo;
 use crate::mail::mailbox;
 use crate::terminal::render::safe_line;
 
@@ -51,6 +52,16 @@ pub(super) async fn parse_or_correct(
     }
 
     guesses.append(&mut agents);
+    if guesses.is_empty() {
+        let me = own_person(&link).await?;
+        for entry in entries.iter().filter(|entry| is_one_typo(right, entry.label.as_str())) {
+            if entry.person == me && entry.agent.as_str() == left {
+                guesses.insert(format!("{left}@{}", entry.label));
+            } else if names.typeable_name(&entry.person) == left {
+                guesses.insert(format!("{left}/{}@{}", mailbox::DEFAULT, entry.label));
+            }
+        }
+    }
     if guesses.is_empty()
         && !is_in_directory
         && entries.iter().any(|entry| entry.person.as_str() == left)

@@ -1,5 +1,7 @@
 //! Explains a send that failed because its recipient is unknown.
 
+use std::collections::BTreeSet;
+
 use messaging_core::code::Code;
 use messaging_core::ids::{Address, ChannelName, Label};
 use messaging_ipc::call;
@@ -14,8 +16,8 @@ use crate::input::address::suggest::{suggest_agent, suggest_teammate};
 use crate::input::typo::closest_match;
 use crate::mail::sending::missing_grant;
 
-/// The maximum number of running agents listed in an unknown-agent error.
-const MAX_LISTED_AGENTS: usize = 5;
+/// The maximum number of agents or devices that an error lists.
+const MAX_LISTED: usize = 5;
 
 /// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
 /// may be missing briefly, because other devices take a few seconds to learn of it.
@@ -60,8 +62,8 @@ pub(super) async fn suggest_agents(
         .filter(|entry| entry.kept.is_none())
         .map(|entry| display_names.format_address(&entry.address))
         .collect();
-    if names.len() > MAX_LISTED_AGENTS {
-        let omitted = names.split_off(MAX_LISTED_AGENTS).len();
+    if names.len() > MAX_LISTED {
+        let omitted = names.split_off(MAX_LISTED).len();
         names.push(format!("and {omitted} more"));
     }
 
@@ -82,7 +84,7 @@ pub(super) async fn suggest_agents(
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
 }
 
-/// Suggests the recipient's device whose label is one typo away from the one in `to`.
+/// Suggests the device whose label is one typo away from the one in `to`, or else the recipient's known devices.
 async fn suggest_device(link: &DaemonLink<'_>, fault: CliError, to: &Address) -> CliError {
     let Some(typed) = &to.label else { return fault };
     let known = link.call::<call::ContactsList>(&Nothing {}).await;
@@ -90,22 +92,29 @@ async fn suggest_device(link: &DaemonLink<'_>, fault: CliError, to: &Address) ->
     let mut labels: Vec<_> =
         entries.filter(|entry| entry.person == to.person).map(|entry| entry.label).collect();
     // The contacts leave out a device without agents.
-    if own_person(link).await.is_ok_and(|me| me == to.person)
-        && let Ok(own) = link.call::<call::DeviceList>(&Nothing {}).await
-    {
-        labels.extend(own.devices.into_iter().filter(|one| one.current).map(|one| one.label));
+    if own_person(link).await.is_ok_and(|me| me == to.person) {
+        labels.extend(own_labels(link).await);
+    }
+    if labels.contains(typed) {
+        return fault;
     }
 
-    match closest_match(typed.as_str(), labels.iter().map(Label::as_str)) {
-        Some(meant) if !labels.contains(typed) => {
-            fault.with_remedy(format!("did you mean the device \"{meant}\"?"))
-        }
-        _ => fault,
+    let labels: BTreeSet<_> = labels.iter().map(Label::as_str).collect();
+    match closest_match(typed.as_str(), labels.iter().copied()) {
+        Some(meant) => fault.with_suggestions([format!("@{meant}")]),
+        None => fault.with_suggestions(labels.iter().take(MAX_LISTED).map(|one| format!("@{one}"))),
     }
 }
 
+/// Lists the labels of the person's devices. An agent may not list them, and gets none.
+async fn own_labels(link: &DaemonLink<'_>) -> Vec<Label> {
+    let own = link.call::<call::DeviceList>(&Nothing {}).await;
+    let devices = own.into_iter().flat_map(|own| own.devices);
+    devices.filter(|device| device.current).map(|device| device.label).collect()
+}
+
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
-/// name, or an agent or a teammate with a similar name.
+/// name or an own device, or an agent or a teammate with a similar name.
 pub(super) async fn suggest_recipient(
     context: &CliContext,
     fault: CliError,
@@ -126,6 +135,9 @@ pub(super) async fn suggest_recipient(
         let remedy =
             format!("{} For an agent that is just starting, write me/{typed}.", fault.remedy);
         fault = fault.with_remedy(remedy);
+    }
+    if own_labels(&link).await.iter().any(|label| label.as_str() == typed) {
+        fault = fault.with_suggestions([format!("me@{typed}")]);
     }
     suggest_channel(&link, fault, typed).await
 }

@@ -3,6 +3,7 @@
 import pytest
 
 from support.desk import Desk
+from support.devices import add_device, in_terminal
 from support.harnesses import ClaudeCode, Codex
 from support.lab import Terminal, until
 
@@ -44,6 +45,35 @@ def test_a_persons_name_works_in_place_of_an_address_or_an_id(team):
     listed = alice.cli("contact", "list", "bob")["entries"]
     assert {entry["agent"] for entry in listed} == {"cli", "shop"} and len({entry["person"] for entry in listed}) == 1
     assert alice.run("contact").stdout == alice.run("contact", "list").stdout
+
+
+@pytest.mark.both_realms
+def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
+    _, bob = team
+    server = add_device(lab, "bob", "server")
+
+    def send(address):
+        return " ".join(in_terminal(bob, f"set -m; messaging send {address} hello; echo ENDED $?; read line").split())
+
+    assert until(lambda: '"@server"' in send("me@sevrer"))
+    server.cli("inbox", "--as", "web")
+    assert until(lambda: "web@server" in bob.run("contact").stdout)
+    (label,) = {entry["label"] for entry in until(lambda: bob.cli("contact", "list", "alice")["entries"])}
+    for typed, advice in [
+        ("me/web@sevrer", 'mean "@server"?'),
+        ("me@elsewhere", 'or "@server"'),
+        ("web@sevrer", '"web@server"'),
+        ("server", '"me@server"'),
+        (f"alice@{label}x", f'"alice/cli@{label}"'),
+        ("alice/cli@elsewhere", f'mean "@{label}"?'),
+        ("alice@server", "me/alice@server"),
+    ]:
+        shown = send(typed)
+        assert advice in shown and "ENDED 0" not in shown, shown
+    assert bob.run("sent").stdout == ""
+
+    for meant in ["me@server", "web@server", f"alice/cli@{label}"]:
+        assert "ENDED 0" in send(meant)
 
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use messaging_testkit::programs::{CommandOutput, WAIT_TIMEOUT, until};
+use messaging_testkit::programs::{WAIT_TIMEOUT, until};
 
 use crate::harness::{E2eFixture, executable, failure, wait};
 
@@ -179,23 +179,4 @@ fn persons_own_name_before_a_label_is_never_an_agent() {
     wait("the message", || phone.ok(&["inbox"]).contains("marzipan").then_some(()));
     let refused = desk.run(&["send", "bob@phone", "nougat"]);
     assert!(refused.status != 0 && refused.stderr.contains("bob/cli@phone"), "{refused:?}");
-}
-
-#[test]
-fn mistyped_label_gets_a_suggestion() {
-    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
-    let phone = fixture.bobs_phone(&alice, &desk);
-    let suggests = |ran: CommandOutput| {
-        assert_ne!(ran.status, 0, "{ran:?}");
-        ran.stderr.contains("did you mean the device \"phone\"?")
-    };
-    wait("the device without agents", || {
-        suggests(desk.run(&["send", "me@phoen", "a"])).then_some(())
-    });
-    assert!(!suggests(desk.run(&["send", "me@tablet", "a"])));
-
-    phone.ok(&["inbox"]);
-    alice.knows("bob/cli@phone");
-    assert!(suggests(alice.run(&["send", "bob/cli@phoen", "a"])));
-    assert!(!suggests(alice.run(&["send", "me@phoen", "a"])));
 }

@@ -205,14 +205,18 @@ fn doctor_reports_a_damaged_database_and_a_non_database_file() {
 }
 
 #[test]
-fn doctor_names_each_configured_program_that_does_not_exist() {
+fn doctor_names_each_configured_program_that_cannot_be_run() {
     for (id, setting) in [("judge", "judge.argv"), ("notify", "notify.command")] {
         let home = private_home();
-        let set = on(home.path(), &["config", "set", setting, r#"["/nonexistent/program"]"#]);
-        assert_eq!(set.status, 0, "{set:?}");
-        let check = found(&on(home.path(), &["doctor", "--json"]), id);
-        assert_eq!(check["state"], "fail");
-        assert!(check["next"].as_str().unwrap().contains(setting), "{check}");
+        let plain_file = home.path().join("script");
+        std::fs::write(&plain_file, "#!/bin/sh\n").unwrap();
+        for program in [home.path().join("missing"), home.path().to_owned(), plain_file] {
+            let set = on(home.path(), &["config", "set", setting, &json!([program]).to_string()]);
+            assert_eq!(set.status, 0, "{set:?}");
+            let check = found(&on(home.path(), &["doctor", "--json"]), id);
+            assert_eq!(check["state"], "fail");
+            assert!(check["next"].as_str().unwrap().contains(setting), "{check}");
+        }
     }
 }
 

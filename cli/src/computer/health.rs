@@ -254,12 +254,14 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
         });
     }
     for (id, key) in [("judge", "argv"), ("notify", "command")] {
-        checks.extend(server_problems::missing_program(&home, &[id, key]).map(|program| {
-            let message = format!("its program {program} is missing or not executable");
+        checks.extend(server_problems::unusable_program(&home, &[id, key]).map(|program| {
+            let message = format!(
+                "its program {program} is missing, not executable, or writable by another user"
+            );
             DoctorCheck::fail(
                 id,
                 crate::terminal::render::safe_line(&message),
-                format!("install it, make it executable, or change the setting {id}.{key}."),
+                format!("correct that, or change the setting {id}.{key}."),
             )
         }));
     }

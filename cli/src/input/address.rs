@@ -6,6 +6,7 @@
 //! full email address or id.
 
 mod at_sign;
+pub(crate) mod labels;
 pub(crate) mod own;
 pub(crate) mod person;
 pub(crate) mod starting;

@@ -261,7 +261,6 @@ impl MessageArgs {
             !is_reply && !context.globals.json && outcome::may_need_approval(&link, &result).await;
         let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
         let mut send_report = report_send(&result, &to, exit_code, needs_approval);
-        send_report.text = context.screen.wrap(&send_report.text);
         if let Some(text) = outcome::describe_tau_send(&link, &result, &to).await {
             send_report.text = text;
         }
@@ -277,6 +276,8 @@ impl MessageArgs {
                 "Next: this device's owner runs `messaging allow {id}` or `messaging deny {id}`."
             )));
         }
+
+        send_report.text = context.screen.wrap(&send_report.text);
 
         let may_be_refused = !is_reply && matches!(result.stage, Stage::Accepted | Stage::Relayed);
         if (may_be_refused || matches!(result.code, Some(Code::Refused | Code::RequestRequired)))

@@ -158,8 +158,8 @@ async fn plan_setup_repair(
 fn describe_hook_fallback(want: &DesiredSetup) -> Option<String> {
     let is_fallback = !want.is_project && want.hook.as_ref()?.first() == Some(&want.program);
     is_fallback.then(|| {
-        "The hooks run `messaging`, which is slower, because `messaging-harness` is missing or damaged. \
-         To get it back, install messaging again and repeat this command."
+        "The hooks run `messaging`, which is slower, because no working `messaging-harness` of this version is beside it. \
+         Repeat this command when there is one."
             .to_owned()
     })
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use messaging_runtime::{files, program};
+use messaging_runtime::{command, files, program};
 use messaging_tau_hub::status::TauHubStatus;
 use messaging_tau_hub::{TauEnvironment, TauNode};
 
@@ -56,8 +56,9 @@ pub(crate) fn is_disk_full(home: &Path) -> bool {
     files::free_bytes(home).is_some_and(|bytes| bytes < MIN_FREE_BYTES)
 }
 
-/// Returns the program of a setting that names a command, if that program cannot be run.
-pub(crate) fn missing_program(home: &Path, setting: &[&str]) -> Option<String> {
+/// Returns the program of a setting that names a command, if the daemon cannot or would not run it.
+pub(crate) fn unusable_program(home: &Path, setting: &[&str]) -> Option<String> {
     let argv = ConfigFile::read(home).ok()?.get(setting).ok()??;
-    argv[0].as_str().filter(|path| !program::is_executable(Path::new(path))).map(str::to_owned)
+    let is_usable = |path| command::check_program(path).is_ok() && program::is_executable(path);
+    argv[0].as_str().filter(|path| !is_usable(Path::new(*path))).map(str::to_owned)
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
+use super::labels::confirmed_labels;
 use super::{CliRecipient, own_person};
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -54,11 +55,18 @@ pub(super) async fn parse_or_correct(
     guesses.append(&mut agents);
     if guesses.is_empty() {
         let me = own_person(&link).await?;
-        for entry in entries.iter().filter(|entry| is_one_typo(right, entry.label.as_str())) {
-            if entry.person == me && entry.agent.as_str() == left {
-                guesses.insert(format!("{left}@{}", entry.label));
-            } else if names.typeable_name(&entry.person) == left {
-                guesses.insert(format!("{left}/{}@{}", mailbox::DEFAULT, entry.label));
+        for entry in &entries {
+            let guess = if entry.person == me && entry.agent.as_str() == left {
+                format!("{left}@{}", entry.label)
+            } else if names.typeable_name(&entry.person) == left
+                && is_one_typo(right, entry.label.as_str())
+            {
+                format!("{left}/{}@{}", mailbox::DEFAULT, entry.label)
+            } else {
+                continue;
+            };
+            if confirmed_labels(&link, &entry.person).await.contains(&entry.label) {
+                guesses.insert(guess);
             }
         }
     }

@@ -13,6 +13,7 @@ use messaging_ipc::shapes::DirectoryEntry;
 use messaging_worker::WorkerRunRecord;
 
 use super::at_sign::parse_or_correct;
+use super::person::find_person;
 use super::{
     CliRecipient, check_known, has_handle, is_colleague, known_persons_with_handle, search,
 };
@@ -90,13 +91,6 @@ pub(crate) async fn is_local(link: &DaemonLink<'_>, address: &Address) -> bool {
         && address.label.as_ref().is_none_or(|label| *label == own_identity.label)
 }
 
-/// Whether a person of this name has a listed agent.
-async fn is_contact(link: &DaemonLink<'_>, name: &str) -> bool {
-    let Ok(contacts) = link.call::<call::ContactsList>(&Nothing {}).await else { return false };
-    let names = link.fetch_display_names(&contacts.entries).await;
-    contacts.entries.iter().any(|entry| names.typeable_name(&entry.person) == name)
-}
-
 /// Finds the agent with a short name. One on this device comes first.
 ///
 /// Errors: `ambiguous_address` for a harness that several agents run, or a colleague's name typed before an own label.
@@ -145,10 +139,17 @@ async fn find_own_agent(
         let devices = link.call::<call::DeviceList>(&Nothing {}).await;
         let is_own = !own_agents.is_empty()
             || devices.is_ok_and(|all| all.devices.iter().any(|device| device.label == label));
-        if is_own && context.is_typed_command() && is_contact(&link, name.as_str()).await {
+        if is_own
+            && context.is_typed_command()
+            && let Ok(person) = CliRecipient::parse(name.as_str())
+            && let Ok(person) = find_person(&link, person).await
+        {
+            if person == own_identity.person {
+                return Ok(None);
+            }
             let message = format!("{name} is a colleague, but {label} is your own device");
             return Err(CliError::new(Code::AmbiguousAddress, message).with_remedy(format!(
-                "write {name} for the colleague, or me/{name}@{label} for an agent of yours."
+                "write {name} for the colleague, {name}/AGENT for an agent of theirs, or me/{name}@{label} for one of yours."
             )));
         }
         return Ok(is_own.then_some(CliRecipient::MyAgent(name, Some(label))));

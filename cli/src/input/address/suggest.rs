@@ -7,6 +7,7 @@ use messaging_core::input;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::params::Nothing;
 
+use super::labels::suggest_own_device;
 use super::person::find_person;
 use super::{CliRecipient, own_person};
 use crate::context::{CliContext, DaemonLink};
@@ -106,5 +107,6 @@ pub(crate) async fn agent_required_error(
     let names = link.fetch_display_names(&entries).await;
     let persons: Vec<_> = entries.iter().map(|entry| names.typeable_name(&entry.person)).collect();
     let fault = fault.with_suggestions(closest_match(&typed, persons.iter().map(String::as_str)));
-    suggest_agent(&link, fault, &typed).await
+    let fault = suggest_agent(&link, fault, &typed).await;
+    suggest_own_device(&link, fault, &typed).await
 }

@@ -1,9 +1,7 @@
 //! Explains a send that failed because its recipient is unknown.
 
-use std::collections::BTreeSet;
-
 use messaging_core::code::Code;
-use messaging_core::ids::{Address, ChannelName, Label};
+use messaging_core::ids::ChannelName;
 use messaging_ipc::call;
 use messaging_ipc::error::Reason;
 use messaging_ipc::params::Nothing;
@@ -11,13 +9,13 @@ use messaging_ipc::scalars::{Room, Target};
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
-use crate::input::address::own_person;
+use crate::input::address::labels::{suggest_label, suggest_own_device};
 use crate::input::address::suggest::{suggest_agent, suggest_teammate};
 use crate::input::typo::closest_match;
 use crate::mail::sending::missing_grant;
 
-/// The maximum number of agents or devices that an error lists.
-const MAX_LISTED: usize = 5;
+/// The maximum number of running agents listed in an unknown-agent error.
+const MAX_LISTED_AGENTS: usize = 5;
 
 /// Adds the unknown agent's name to the error, and lists its person's running agents. A new agent
 /// may be missing briefly, because other devices take a few seconds to learn of it.
@@ -28,7 +26,7 @@ pub(super) async fn suggest_agents(
 ) -> CliError {
     let Target::Agent(to) = to else { return fault };
     if fault.code == Code::NoRecipients {
-        let fault = suggest_device(link, fault, to).await;
+        let fault = suggest_label(link, fault, to).await;
         return suggest_teammate(link, fault, to.person.as_str()).await;
     }
     if fault.reason() == Some(Reason::AgentsUnknown) {
@@ -62,8 +60,8 @@ pub(super) async fn suggest_agents(
         .filter(|entry| entry.kept.is_none())
         .map(|entry| display_names.format_address(&entry.address))
         .collect();
-    if names.len() > MAX_LISTED {
-        let omitted = names.split_off(MAX_LISTED).len();
+    if names.len() > MAX_LISTED_AGENTS {
+        let omitted = names.split_off(MAX_LISTED_AGENTS).len();
         names.push(format!("and {omitted} more"));
     }
 
@@ -82,35 +80,6 @@ pub(super) async fn suggest_agents(
              window is answered; see `messaging contact list`.",
         )
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
-}
-
-/// Suggests the device whose label is one typo away from the one in `to`, or else the recipient's known devices.
-async fn suggest_device(link: &DaemonLink<'_>, fault: CliError, to: &Address) -> CliError {
-    let Some(typed) = &to.label else { return fault };
-    let known = link.call::<call::ContactsList>(&Nothing {}).await;
-    let entries = known.into_iter().flat_map(|known| known.entries);
-    let mut labels: Vec<_> =
-        entries.filter(|entry| entry.person == to.person).map(|entry| entry.label).collect();
-    // The contacts leave out a device without agents.
-    if own_person(link).await.is_ok_and(|me| me == to.person) {
-        labels.extend(own_labels(link).await);
-    }
-    if labels.contains(typed) {
-        return fault;
-    }
-
-    let labels: BTreeSet<_> = labels.iter().map(Label::as_str).collect();
-    match closest_match(typed.as_str(), labels.iter().copied()) {
-        Some(meant) => fault.with_suggestions([format!("@{meant}")]),
-        None => fault.with_suggestions(labels.iter().take(MAX_LISTED).map(|one| format!("@{one}"))),
-    }
-}
-
-/// Lists the labels of the person's devices. An agent may not list them, and gets none.
-async fn own_labels(link: &DaemonLink<'_>) -> Vec<Label> {
-    let own = link.call::<call::DeviceList>(&Nothing {}).await;
-    let devices = own.into_iter().flat_map(|own| own.devices);
-    devices.filter(|device| device.current).map(|device| device.label).collect()
 }
 
 /// Adds the unknown person's name to the error for a chat message. Suggests a channel with that
@@ -136,9 +105,7 @@ pub(super) async fn suggest_recipient(
             format!("{} For an agent that is just starting, write me/{typed}.", fault.remedy);
         fault = fault.with_remedy(remedy);
     }
-    if own_labels(&link).await.iter().any(|label| label.as_str() == typed) {
-        fault = fault.with_suggestions([format!("me@{typed}")]);
-    }
+    let fault = suggest_own_device(&link, fault, typed).await;
     suggest_channel(&link, fault, typed).await
 }
 

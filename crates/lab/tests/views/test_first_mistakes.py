@@ -52,25 +52,26 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     _, bob = team
     server = add_device(lab, "bob", "server")
 
-    def send(address):
-        return " ".join(in_terminal(bob, f"set -m; messaging send {address} hello; echo ENDED $?; read line").split())
+    def send(address, command="send"):
+        return " ".join(in_terminal(bob, f"set -m; messaging {command} {address} hello; echo ENDED $?; read line").split())
 
-    assert until(lambda: '"@server"' in send("me@sevrer"))
+    assert until(lambda: '"me@server"' in send("me@sevrer"))
     server.cli("inbox", "--as", "web")
     assert until(lambda: "web@server" in bob.run("contact").stdout)
     (label,) = {entry["label"] for entry in until(lambda: bob.cli("contact", "list", "alice")["entries"])}
     for typed, advice in [
-        ("me/web@sevrer", 'mean "@server"?'),
-        ("me@elsewhere", 'or "@server"'),
-        ("web@sevrer", '"web@server"'),
+        ("me/web@sevrer", 'mean "me/web@server"?'),
+        ("me@elsewhere", 'or "me@server"'),
+        ("web@elsewhere", '"web@server"'),
         ("server", '"me@server"'),
+        ("bob@server", '"bob/cli@server"'),
         (f"alice@{label}x", f'"alice/cli@{label}"'),
-        ("alice/cli@elsewhere", f'mean "@{label}"?'),
+        ("alice/cli@elsewhere", f'mean "alice/cli@{label}"?'),
         ("alice@server", "me/alice@server"),
     ]:
         shown = send(typed)
         assert advice in shown and "ENDED 0" not in shown, shown
-    assert bob.run("sent").stdout == ""
+    assert '"me@server"' in send("server", "ask") and bob.run("sent").stdout == ""
 
     for meant in ["me@server", "web@server", f"alice/cli@{label}"]:
         assert "ENDED 0" in send(meant)

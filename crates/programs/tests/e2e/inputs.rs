@@ -180,3 +180,18 @@ fn persons_own_name_before_a_label_is_never_an_agent() {
     let refused = desk.run(&["send", "bob@phone", "nougat"]);
     assert!(refused.status != 0 && refused.stderr.contains("bob/cli@phone"), "{refused:?}");
 }
+
+#[test]
+fn device_is_suggested_only_once_it_is_confirmed() {
+    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
+    let phone = fixture.stranger(&alice, "bob", "phone");
+    wait("the device", || desk.ok(&["device", "list"]).contains("phone").then_some(()));
+    let suggested = || {
+        ["me@phoen", "me@elsewhere", "phone"]
+            .map(|to| desk.run(&["send", to, "marzipan"]).stderr.contains("me@phone"))
+    };
+
+    assert_eq!(suggested(), [false; 3]);
+    desk.confirm(&phone);
+    assert_eq!(suggested(), [true; 3]);
+}

@@ -210,7 +210,10 @@ fn doctor_names_each_configured_program_that_cannot_be_run() {
         let home = private_home();
         let plain_file = home.path().join("script");
         std::fs::write(&plain_file, "#!/bin/sh\n").unwrap();
-        for program in [home.path().join("missing"), home.path().to_owned(), plain_file] {
+        let shared_file = home.path().join("shared");
+        std::fs::copy(&plain_file, &shared_file).unwrap();
+        std::fs::set_permissions(&shared_file, std::fs::Permissions::from_mode(0o777)).unwrap();
+        for program in [home.path().join("missing"), home.path().into(), plain_file, shared_file] {
             let set = on(home.path(), &["config", "set", setting, &json!([program]).to_string()]);
             assert_eq!(set.status, 0, "{set:?}");
             let check = found(&on(home.path(), &["doctor", "--json"]), id);

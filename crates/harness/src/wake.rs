@@ -29,6 +29,7 @@ use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
 use crate::table::codex;
 use crate::teams::DaemonLocation;
+use crate::turn::AgentTurnState;
 
 /// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
@@ -36,6 +37,8 @@ pub(crate) const RETRY: Duration = Duration::from_millis(250);
 const STARTUP: Duration = Duration::from_secs(30);
 /// How long to wait for a hook that runs at the same time as this waiter.
 const HOOK: Duration = Duration::from_secs(2);
+/// How long a wake waits for a change of conversation to end.
+const SWITCH: Duration = Duration::from_secs(10);
 /// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
 /// How long a one-shot script's harness has to exit after its turn.
@@ -219,6 +222,9 @@ pub(crate) fn serve(
     first: Option<String>,
 ) -> Option<()> {
     let start_turn = |session_file: &LoadedSessionFile| {
+        if harness.row().hooks.reports_idle {
+            wait_for_switch(session_file, first.as_deref());
+        }
         let news = first
             .as_ref()
             .and_then(|id| direct::begin_turn(harness, place, session_file, id, NUDGE));
@@ -226,6 +232,19 @@ pub(crate) fn serve(
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
     wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
+}
+
+/// Waits for the first event of a conversation that has replaced the `first`, which says that the window is idle again.
+/// Qwen Code runs no hook in a turn that was queued during `/clear`, so that turn's answer would be lost.
+fn wait_for_switch(session_file: &LoadedSessionFile, first: Option<&str>) {
+    let is_switching = |shown: HookState| {
+        shown.conversation.is_some_and(|id| Some(id.as_str()) != first)
+            && shown.turn == AgentTurnState::default()
+    };
+    let deadline = Instant::now() + SWITCH;
+    while is_switching(read_unlocked(&session_file.shown)) && Instant::now() < deadline {
+        std::thread::sleep(TICK);
+    }
 }
 
 /// Blocks until an application has outlived a turn for which `is_over` holds. A one-shot script exits instead.

@@ -1,11 +1,12 @@
 """Only a conversation that was shown a request answers it, and a script is left alone (R72)."""
 
+import json
 import os
 
 import pytest
 
 from support.day import Day
-from support.harnesses import HARNESSES
+from support.harnesses import HARNESSES, Qwen
 
 SEED = int(os.environ.get("LAB_SEED", "0"))
 
@@ -18,3 +19,19 @@ def test_a_persons_day_leaves_no_request_behind(lab, name, seed):
         print(scene.__name__)
         scene()
         day.check_answer()
+
+
+@pytest.mark.long
+def test_a_request_is_answered_after_a_slow_clear(lab):
+    """Qwen Code runs no hook in a turn that was queued during `/clear`."""
+    day = Day(lab.bob, Qwen, SEED)
+    day.close(day.window)
+    file = lab.bob.home / ".qwen/settings.json"
+    settings = json.loads(file.read_text())
+    settings["hooks"]["SessionStart"].append({"hooks": [{"type": "command", "command": "sleep 3"}]})
+    file.write_text(json.dumps(settings))
+    day.window = day.open_window()
+    day.prompt(day.window)
+
+    day.stop_and_clear()
+    day.check_answer()

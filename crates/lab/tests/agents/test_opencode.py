@@ -176,7 +176,14 @@ def test_a_new_window_is_woken_although_its_server_registers_late(lab, agent):
 def test_a_wake_never_has_another_agent_or_model_than_the_window(lab, agent):
     merge(agent.settings, {"provider": {"lab": {"models": {"other": {"tool_call": True}}}}})
     agent.setup("--allow", "--wake")
-    window = agent.interactive("--agent", "plan", "-m", "lab/other")
+    if agent.is_version_1():
+        window = agent.interactive("--agent", "plan", "-m", "lab/other")
+    else:  # Its window has neither option.
+        merge(agent.settings, {"agent": {"plan": {"model": "lab/other"}}})
+        window = agent.interactive()
+        assert window.shows("Build"), window.screen
+        window.keys("BTab")
+        assert window.shows("Plan"), window.screen
     lab.bob.mail("me/mcp", "early-words")
     assert not agent.model.maybe(10), "the plugin cannot know yet what the window shows"
 
@@ -188,7 +195,13 @@ def test_a_wake_never_has_another_agent_or_model_than_the_window(lab, agent):
     woken = agent.model.next()
 
     for turn, words in ((prompted, "early-words"), (woken, "later-words")):
-        assert words in turn.new and turn.body["model"] == "other" and "plan mode" in turn.new.lower()
+        assert words in turn.new and turn.body["model"] == "other"
+    assert "plan mode" in prompted.new.lower()
+    if agent.is_version_1():
+        assert "plan mode" in woken.new.lower()
+    else:  # It names the mode only when that changes.
+        refused = woken.call("write", {"path": "edited.txt", "content": "An edit."})
+        assert "outside the Plan directory" in refused.new and not (lab.bob.work / "edited.txt").exists(), refused.new
 
 
 def test_version_2_has_tools_delivery_and_wake_and_its_shell_is_an_agents(lab):

@@ -49,6 +49,7 @@ def test_each_team_has_only_the_agents_of_its_folders(lab, kind):
     hidden.type("Which tools do you have?")
     turn = agent.model.next(60)
     assert "messaging_send" not in turn.text + json.dumps(turn.body.get("tools", []))
+    assert "\\n\\nundefined" not in json.dumps(turn.body), "a plugin has added the instructions that it did not get"
     turn.say()
 
     other_bob.cli("dm", "alice", "Production is down.")

@@ -122,7 +122,7 @@ async function startVersion1({ client, directory, worktree }) {
     "experimental.chat.system.transform": async ({ sessionID }, { system }) => {
       if (!sessionID) return
       if ((await conversations.of(sessionID)).guardedPeer) system.splice(0, system.length, GUARDED_PROMPT)
-      system.push(`${system.pop() ?? ""}\n\n${instructions}`)
+      if (instructions) system.push(`${system.pop() ?? ""}\n\n${instructions}`)
     },
 
     "chat.message": async ({ sessionID }, { message, parts }) => {
@@ -387,7 +387,7 @@ async function addVersion2TurnHooks(context, host, conversations, instructions) 
       for (const name of Object.keys(tools)) if (!conversations.guardedTools.includes(name)) delete tools[name]
       messages.splice(0, messages.length, ...messages.filter(({ role }) => role !== "system"))
     }
-    system.push({ type: "text", text: instructions })
+    if (instructions) system.push({ type: "text", text: instructions })
     messages.splice(0, messages.length, ...messages.filter(({ content }) => !stringsIn(content).includes(FOR_WINDOW)))
 
     const conversation = conversations.own(sessionID)
@@ -666,7 +666,8 @@ class Server {
     })
     const hello = { protocolVersion: "2025-06-18", capabilities: {}, clientInfo: { name: "opencode", version: "1" } }
     const timeout = setTimeout(() => child.kill("SIGKILL"), START_TIMEOUT_MS)
-    const { instructions } = await this.#request(child, "initialize", hello).finally(() => clearTimeout(timeout))
+    // In a folder without a team, the server has no instructions.
+    const { instructions = "" } = await this.#request(child, "initialize", hello).finally(() => clearTimeout(timeout))
     send(child, { method: "notifications/initialized" })
     started = true
     this.#onStart()

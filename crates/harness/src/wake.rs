@@ -39,7 +39,7 @@ const STARTUP: Duration = Duration::from_secs(30);
 const HOOK: Duration = Duration::from_secs(2);
 /// How long a wake waits for a change of conversation to end.
 const SWITCH: Duration = Duration::from_secs(10);
-/// The idle time after which Claude Code resets its count of consecutive wakes.
+/// The idle time after which Claude Code resets its count of consecutive wakes, and Qwen Code has finished a `/clear`.
 const REST: Duration = Duration::from_secs(3);
 /// How long a one-shot script's harness has to exit after its turn.
 const SCRIPT_EXIT: Duration = Duration::from_secs(2);
@@ -208,9 +208,13 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
             );
         }
     }
-    wake_repeatedly(place, Some(harness), find_with_retry, |_| {
-        writeln!(std::io::stdout(), "{NUDGE}").ok_or_log("wake the agent")
-    })
+    wake_repeatedly(
+        place,
+        Some(harness),
+        find_with_retry,
+        |_| true,
+        |_| writeln!(std::io::stdout(), "{NUDGE}").ok_or_log("wake the agent"),
+    )
 }
 
 /// Sends the harness a prompt from its MCP server each time that the agent should wake.
@@ -222,29 +226,36 @@ pub(crate) fn serve(
     first: Option<String>,
 ) -> Option<()> {
     let start_turn = |session_file: &LoadedSessionFile| {
-        if harness.row().hooks.reports_idle {
-            wait_for_switch(session_file, first.as_deref());
-        }
         let news = first
             .as_ref()
             .and_then(|id| direct::begin_turn(harness, place, session_file, id, NUDGE));
         let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
-    wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
+    let find = || LoadedSessionFile::read_at(&session_file.shown);
+    let is_still_needed = |session_file: &LoadedSessionFile| {
+        !harness.row().hooks.reports_idle || wait_for_switch(session_file, first.as_deref())
+    };
+    wake_repeatedly(place, None, find, is_still_needed, start_turn)
 }
 
-/// Waits for the first event of a conversation that has replaced the `first`, which says that the window is idle again.
-/// Qwen Code runs no hook in a turn that was queued during `/clear`, so that turn's answer would be lost.
-fn wait_for_switch(session_file: &LoadedSessionFile, first: Option<&str>) {
-    let is_switching = |shown: HookState| {
-        shown.conversation.is_some_and(|id| Some(id.as_str()) != first)
-            && shown.turn == AgentTurnState::default()
-    };
+/// Delays the first wake of a conversation that has replaced the `first`, until its window has been idle for a while.
+/// Qwen Code runs no hook in a turn that it starts during `/clear` or just after it, so that turn's answer would not be sent.
+/// Returns false if a prompt of the person's has shown the mail meanwhile.
+fn wait_for_switch(session_file: &LoadedSessionFile, first: Option<&str>) -> bool {
+    let shown = || read_unlocked(&session_file.shown);
+    let HookState { conversation, explained, .. } = shown();
+    if explained || conversation.is_none_or(|id| Some(id.as_str()) == first) {
+        return true;
+    }
+
+    // The first event after the start says that the window is idle.
     let deadline = Instant::now() + SWITCH;
-    while is_switching(read_unlocked(&session_file.shown)) && Instant::now() < deadline {
+    while shown().turn == AgentTurnState::default() && Instant::now() < deadline {
         std::thread::sleep(TICK);
     }
+    wait_for_rest(session_file);
+    !shown().explained
 }
 
 /// Blocks until an application has outlived a turn for which `is_over` holds. A one-shot script exits instead.
@@ -262,11 +273,15 @@ fn wake_repeatedly(
     place: &Place,
     window: Option<Harness>,
     find: impl Fn() -> Option<LoadedSessionFile>,
+    is_still_needed: impl Fn(&LoadedSessionFile) -> bool,
     start_turn: impl Fn(&LoadedSessionFile) -> Option<()>,
 ) -> Option<()> {
     loop {
         wait(place, window, &find)?;
         let session_file = find()?;
+        if !is_still_needed(&session_file) {
+            continue;
+        }
         // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
         // or that turn would pass for the new one.
         drop(LockedHookState::open_by(&session_file.shown, Instant::now() + HOOK));
@@ -284,11 +299,16 @@ fn wake_repeatedly(
 /// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
 /// loop.
 fn throttle_wakes(session_file: &LoadedSessionFile) {
+    if read_unlocked(&session_file.shown).wakes % 6 == 5 {
+        wait_for_rest(session_file);
+    }
+}
+
+/// Sleeps until the last event that a hook has recorded is [`REST`] old.
+fn wait_for_rest(session_file: &LoadedSessionFile) {
     let modified_at = session_file.shown.metadata().and_then(|file| file.modified());
     let idle_time = modified_at.ok().and_then(|at| at.elapsed().ok());
-    if read_unlocked(&session_file.shown).wakes % 6 == 5 {
-        std::thread::sleep(REST.saturating_sub(idle_time.unwrap_or_default()));
-    }
+    std::thread::sleep(REST.saturating_sub(idle_time.unwrap_or_default()));
 }
 
 fn has_parent() -> bool {

@@ -39,7 +39,7 @@ const STARTUP: Duration = Duration::from_secs(30);
 const HOOK: Duration = Duration::from_secs(2);
 /// How long a wake waits for a change of conversation to end.
 const SWITCH: Duration = Duration::from_secs(10);
-/// The idle time after which Claude Code resets its count of consecutive wakes, and Qwen Code has finished a `/clear`.
+/// The idle time after which Claude Code resets its count of consecutive wakes. Qwen Code gets as long after `/clear`.
 const REST: Duration = Duration::from_secs(3);
 /// How long a one-shot script's harness has to exit after its turn.
 const SCRIPT_EXIT: Duration = Duration::from_secs(2);
@@ -240,7 +240,7 @@ pub(crate) fn serve(
 }
 
 /// Delays the first wake of a conversation that has replaced the `first`, until its window has been idle for a while.
-/// Qwen Code runs no hook in a turn that it starts during `/clear` or just after it, so that turn's answer would not be sent.
+/// Qwen Code may run no hook in a woken turn after `/clear`, so that its answer is not sent. The delay makes that rarer.
 /// Returns false if a prompt of the person's has shown the mail meanwhile.
 fn wait_for_switch(session_file: &LoadedSessionFile, first: Option<&str>) -> bool {
     let shown = || read_unlocked(&session_file.shown);

@@ -23,7 +23,7 @@ def test_a_persons_day_leaves_no_request_behind(lab, name, seed):
 
 @pytest.mark.long
 def test_a_request_is_answered_after_a_slow_clear(lab):
-    """Qwen Code runs no hook in a turn that it starts during `/clear` or just after it."""
+    """A slow `/clear` makes it likelier that Qwen Code runs no hook in the next woken turn."""
     day = Day(lab.bob, Qwen, SEED)
     day.close(day.window)
     file = lab.bob.home / ".qwen/settings.json"

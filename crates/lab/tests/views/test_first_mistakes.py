@@ -53,7 +53,8 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     server = add_device(lab, "bob", "server")
 
     def send(address, command="send"):
-        return " ".join(in_terminal(bob, f"set -m; messaging {command} {address} hello; echo ENDED $?; read line").split())
+        line = f"set -m; messaging {command} {address} hello; echo ENDED $?; read line"
+        return " ".join(in_terminal(bob, line).split())
 
     assert until(lambda: '"me@server"' in send("me@sevrer"))
     server.cli("inbox", "--as", "web")

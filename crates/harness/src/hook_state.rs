@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use messaging_client::Place;
-use messaging_core::ids::{PersonId, SessionName, Ulid};
+use messaging_core::ids::{PersonId, SessionName};
 use messaging_core::time::Ms;
 use messaging_ipc::scalars::SessionKey;
 use messaging_runtime::lock::FileLockGuard;
@@ -72,23 +72,10 @@ pub struct HookState {
     /// The number of the other team in whose folder the agent works.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) visited_team: Option<u8>,
-    /// Unused: the daemon counts reminders.
-    pub asked: Vec<Ulid>,
     /// The state of the conversation's turn.
     pub turn: AgentTurnState,
     /// The state of each separate turn that is running for a guarded sender, by person.
     pub peers: BTreeMap<PersonId, AgentTurnState>,
-    /// Items that were offered to the model. This field and the next four are kept only for library
-    /// users: hooks record their offers in the daemon, with `news.ack`.
-    pub offered: Vec<Ulid>,
-    /// Offered items whose whole text was printed.
-    pub whole: Vec<Ulid>,
-    /// When they were printed.
-    pub offered_at: u64,
-    /// The time up to which task changes were confirmed.
-    pub tasks: Option<Ms>,
-    /// The time up to which task changes were printed.
-    pub tasks_offered: Option<Ms>,
     /// The start of each prompt that the agent has scheduled.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub scheduled_prompts: Vec<String>,
@@ -129,11 +116,10 @@ fn prompt_start(prompt: &str) -> String {
 
 impl HookState {
     /// Resets the state for a new conversation.
-    pub fn begin_conversation(&mut self, conversation: &str, now: Ms) {
+    pub fn begin_conversation(&mut self, conversation: &str) {
         *self = Self {
             conversation: Some(conversation.to_owned()),
             was_cleared: self.conversation.is_some(),
-            tasks: self.tasks.or(Some(now)),
             repository: self.repository.take(),
             ..Self::default()
         };
@@ -291,9 +277,9 @@ mod tests {
         let path = folder.path().join("x.shown");
         let mut held = LockedHookState::open(&path).unwrap();
         assert!(LockedHookState::open(&path).is_none());
-        held.shown.begin_conversation("conversation", Ms(1));
+        held.shown.begin_conversation("conversation");
         held.save().unwrap();
-        held.shown.begin_conversation("c", Ms(1));
+        held.shown.begin_conversation("c");
         held.save().unwrap();
         drop(held);
         assert_eq!(LockedHookState::open(&path).unwrap().shown.conversation.as_deref(), Some("c"));

@@ -287,6 +287,8 @@ pub struct HookEvent {
     pub peer: Option<PersonId>,
     /// The model's last answer, at the end of a turn.
     pub answer: Option<String>,
+    /// Whether this stop is noticed only after the harness has become idle, so that it cannot be held.
+    pub is_late: bool,
     /// The error that ended the turn.
     pub failure: Option<String>,
     /// The harness's ids of the background commands that still run at the end of a turn.
@@ -330,6 +332,7 @@ impl HookEvent {
             transcript: None,
             peer: None,
             answer: None,
+            is_late: false,
             failure: None,
             background: Vec::new(),
             summary: None,

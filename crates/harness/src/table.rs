@@ -4,8 +4,10 @@
 //! `CONTRIBUTING.md` has the steps to add a harness.
 
 use std::ffi::OsString;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+use messaging_core::time::Ms;
 use messaging_ipc::methods::activity::{Dialog, MOST_WAIT_SECONDS};
 use messaging_ipc::methods::window::LineTiming;
 use messaging_runtime::ancestry::{self, ProcessIdentity};
@@ -54,6 +56,7 @@ mod copilot;
 mod cursor;
 mod gemini;
 mod inbox;
+mod json_lines;
 pub(crate) mod opencode;
 mod pi;
 mod qwen;
@@ -313,7 +316,12 @@ pub struct HarnessHookSpec {
     /// Detects that Esc or an error ended the running turn, for harnesses that raise no event for it.
     pub(crate) silent_end:
         Option<fn(&LoadedSessionFile, &AgentTurnState) -> Option<UnreportedTurnEnd>>,
+    /// Reads the answer of a turn that mail started, for a harness that may skip that turn's stop hook.
+    pub(crate) woken_answer: Option<WokenAnswerReader>,
 }
+
+/// Reads from a transcript the complete answer of a woken turn that began and ended within these times.
+pub(crate) type WokenAnswerReader = fn(&Path, RangeInclusive<Ms>) -> Option<String>;
 
 /// What a harness's process can do inside an application.
 #[derive(Clone, Copy, Debug)]
@@ -375,6 +383,7 @@ impl HarnessHookSpec {
         embedding: None,
         mcp_client: None,
         silent_end: None,
+        woken_answer: None,
     };
 }
 

@@ -9,6 +9,7 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_core::time::Ms;
 use serde::{Deserialize, Serialize};
 
 use crate::input::{Harness, HookEvent, HookEventKind};
@@ -30,6 +31,9 @@ pub struct AgentTurnState {
     id: Option<String>,
     /// The conversation's transcript, and its length at this turn's prompt.
     transcript: Option<(PathBuf, u64)>,
+    /// Set if mail started the turn, and the harness may skip its stop hook.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) woken: Option<WokenTurn>,
     /// The daemon's mark (a position in the news) up to which offers are sealed.
     sealed: Option<u64>,
     /// The transcript's length when the offers were sealed, if that happened inside a script.
@@ -40,12 +44,22 @@ pub struct AgentTurnState {
     subagents: u32,
 }
 
+/// A turn that mail started, and whose stop hook has not run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct WokenTurn {
+    pub(crate) began: Ms,
+    /// The conversation's transcript, and when the harness last reported that it is idle.
+    pub(crate) idle: Option<(PathBuf, Ms)>,
+}
+
 /// An end of a turn for which the harness runs no hook.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum UnreportedTurnEnd {
     Interrupted,
     /// The turn failed with this error.
     Failed(String),
+    /// The model finished with this text.
+    Answered(String),
 }
 
 /// What an event proves.
@@ -192,6 +206,20 @@ impl AgentTurnState {
             | HookEventKind::BeforeStop
             | HookEventKind::BeforeTool { .. }
             | HookEventKind::Permission { .. } => SILENT,
+        }
+    }
+
+    /// Records when mail starts a turn, and when the harness becomes idle without having stopped that turn.
+    pub(crate) fn track_wake(&mut self, event: &HookEvent, now: Ms) {
+        match (&event.kind, &mut self.woken) {
+            (HookEventKind::Prompt(_), _) if !event.kind.is_human_prompt() => {
+                self.woken = Some(WokenTurn { began: now, idle: None });
+            }
+            (HookEventKind::Interrupt, _) if event.failure.is_some() => self.woken = None,
+            (HookEventKind::Interrupt, Some(woken)) => {
+                woken.idle = event.transcript.clone().map(|path| (path, now));
+            }
+            _ => {}
         }
     }
 

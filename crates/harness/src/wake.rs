@@ -12,9 +12,11 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
+use messaging_core::time::Ms;
 use messaging_ipc::call::NewsDismiss;
 use messaging_ipc::methods::news::Dismiss;
 use messaging_runtime::ancestry::ProcessAncestry;
+use messaging_runtime::clock;
 use messaging_runtime::files::is_gone;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::json;
@@ -29,7 +31,6 @@ use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
 use crate::table::codex;
 use crate::teams::DaemonLocation;
-use crate::turn::AgentTurnState;
 
 /// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
@@ -37,10 +38,10 @@ pub(crate) const RETRY: Duration = Duration::from_millis(250);
 const STARTUP: Duration = Duration::from_secs(30);
 /// How long to wait for a hook that runs at the same time as this waiter.
 const HOOK: Duration = Duration::from_secs(2);
-/// How long a wake waits for a change of conversation to end.
-const SWITCH: Duration = Duration::from_secs(10);
-/// The idle time after which Claude Code resets its count of consecutive wakes. Qwen Code gets as long after `/clear`.
+/// The idle time after which Claude Code resets its count of consecutive wakes.
 const REST: Duration = Duration::from_secs(3);
+/// How long after the end of a turn its answer may reach the transcript and be noticed.
+const LATE_ANSWER: Duration = Duration::from_secs(8);
 /// How long a one-shot script's harness has to exit after its turn.
 const SCRIPT_EXIT: Duration = Duration::from_secs(2);
 /// The interval for checking that a turn has begun. Until then, senders are told that no waiter runs.
@@ -208,13 +209,9 @@ fn serve_extension(harness: Harness, is_forked: bool, place: &Place) -> Option<(
             );
         }
     }
-    wake_repeatedly(
-        place,
-        Some(harness),
-        find_with_retry,
-        |_| true,
-        |_| writeln!(std::io::stdout(), "{NUDGE}").ok_or_log("wake the agent"),
-    )
+    wake_repeatedly(place, Some(harness), find_with_retry, |_| {
+        writeln!(std::io::stdout(), "{NUDGE}").ok_or_log("wake the agent")
+    })
 }
 
 /// Sends the harness a prompt from its MCP server each time that the agent should wake.
@@ -226,36 +223,35 @@ pub(crate) fn serve(
     first: Option<String>,
 ) -> Option<()> {
     let start_turn = |session_file: &LoadedSessionFile| {
+        let wakes_before = read_unlocked(&session_file.shown).wakes;
+        wait_for_late_answer(session_file);
+        if read_unlocked(&session_file.shown).wakes != wakes_before {
+            // The person's prompt has shown the mail.
+            return Some(());
+        }
+
         let news = first
             .as_ref()
             .and_then(|id| direct::begin_turn(harness, place, session_file, id, NUDGE));
         let prompt = format!("{NUDGE}\n\n{}", news.unwrap_or_default());
         (harness.row().hooks.start_turn)(prompt.trim_end())
     };
-    let find = || LoadedSessionFile::read_at(&session_file.shown);
-    let is_still_needed = |session_file: &LoadedSessionFile| {
-        !harness.row().hooks.reports_idle || wait_for_switch(session_file, first.as_deref())
-    };
-    wake_repeatedly(place, None, find, is_still_needed, start_turn)
+    wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
 }
 
-/// Delays the first wake of a conversation that has replaced the `first`, until its window has been idle for a while.
-/// Qwen Code may run no hook in a woken turn after `/clear`, so that its answer is not sent. The delay makes that rarer.
-/// Returns false if a prompt of the person's has shown the mail meanwhile.
-fn wait_for_switch(session_file: &LoadedSessionFile, first: Option<&str>) -> bool {
-    let shown = || read_unlocked(&session_file.shown);
-    let HookState { conversation, explained, .. } = shown();
-    if explained || conversation.is_none_or(|id| Some(id.as_str()) == first) {
-        return true;
-    }
-
-    // The first event after the start says that the window is idle.
-    let deadline = Instant::now() + SWITCH;
-    while shown().turn == AgentTurnState::default() && Instant::now() < deadline {
+/// Gives the answer of a turn without a stop hook time to reach the transcript, because the next turn would discard it.
+fn wait_for_late_answer(session_file: &LoadedSessionFile) {
+    let is_due = |(_, idle_at): (_, Ms)| {
+        Duration::from_millis(clock::wall().distance(idle_at)) < LATE_ANSWER
+    };
+    while read_unlocked(&session_file.shown)
+        .turn
+        .woken
+        .and_then(|turn| turn.idle)
+        .is_some_and(is_due)
+    {
         std::thread::sleep(TICK);
     }
-    wait_for_rest(session_file);
-    !shown().explained
 }
 
 /// Blocks until an application has outlived a turn for which `is_over` holds. A one-shot script exits instead.
@@ -273,15 +269,11 @@ fn wake_repeatedly(
     place: &Place,
     window: Option<Harness>,
     find: impl Fn() -> Option<LoadedSessionFile>,
-    is_still_needed: impl Fn(&LoadedSessionFile) -> bool,
     start_turn: impl Fn(&LoadedSessionFile) -> Option<()>,
 ) -> Option<()> {
     loop {
         wait(place, window, &find)?;
         let session_file = find()?;
-        if !is_still_needed(&session_file) {
-            continue;
-        }
         // The hook that ends a turn tells the daemon before it saves its state. Wait for its lock,
         // or that turn would pass for the new one.
         drop(LockedHookState::open_by(&session_file.shown, Instant::now() + HOOK));
@@ -299,16 +291,11 @@ fn wake_repeatedly(
 /// wake in a row that closely follows the end of a turn. The daemon's wake budget still ends a
 /// loop.
 fn throttle_wakes(session_file: &LoadedSessionFile) {
-    if read_unlocked(&session_file.shown).wakes % 6 == 5 {
-        wait_for_rest(session_file);
-    }
-}
-
-/// Sleeps until the last event that a hook has recorded is [`REST`] old.
-fn wait_for_rest(session_file: &LoadedSessionFile) {
     let modified_at = session_file.shown.metadata().and_then(|file| file.modified());
     let idle_time = modified_at.ok().and_then(|at| at.elapsed().ok());
-    std::thread::sleep(REST.saturating_sub(idle_time.unwrap_or_default()));
+    if read_unlocked(&session_file.shown).wakes % 6 == 5 {
+        std::thread::sleep(REST.saturating_sub(idle_time.unwrap_or_default()));
+    }
 }
 
 fn has_parent() -> bool {

@@ -1,4 +1,4 @@
-//! Notices, in the MCP server, what no hook reports: Esc, a failed turn, and a Codex window that opens or closes.
+//! Notices, in the MCP server, what no hook reports: Esc, a failed turn, a skipped stop, and a Codex window that opens or closes.
 //! Spec: §11 "Clients"
 
 use std::thread::JoinHandle;
@@ -11,8 +11,8 @@ use crate::hook::direct;
 use crate::hook_state::{HookState, read_unlocked};
 use crate::session_file::{LoadedSessionFile, SessionFile};
 use crate::table::codex;
-use crate::table::{EmbeddedHarnessSupport, Harness, WakeMethod};
-use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::table::{EmbeddedHarnessSupport, Harness, WakeMethod, WokenAnswerReader};
+use crate::turn::{AgentTurnState, UnreportedTurnEnd, WokenTurn};
 use crate::wake::wait_for_editor;
 
 /// The polling interval.
@@ -64,6 +64,13 @@ pub fn start(
         let session_file = session_file.clone();
         std::thread::spawn(move || {
             watch_unreported_turn_ends(harness, &place, &session_file, wake, silent_end)
+        });
+    }
+    if let Some(woken_answer) = harness.row().hooks.woken_answer.filter(|_| wake) {
+        let place = place.clone();
+        let session_file = session_file.clone();
+        std::thread::spawn(move || {
+            watch_skipped_stops(harness, &place, &session_file, woken_answer)
         });
     }
     if harness.row().wake == Some(WakeMethod::Queue)
@@ -137,6 +144,37 @@ fn watch_unreported_turn_ends(
             }
         }
         std::thread::sleep(if is_running { TICK } else { IDLE_TICK });
+    }
+}
+
+/// Ends a woken turn whose stop hook the harness has skipped. The hook that reports the idle harness cannot do that, because
+/// the answer may reach the transcript seconds later.
+fn watch_skipped_stops(
+    harness: Harness,
+    place: &Place,
+    session_file: &LoadedSessionFile,
+    woken_answer: WokenAnswerReader,
+) -> ! {
+    let mut last_read = None;
+    let mut is_woken = false;
+    loop {
+        std::thread::sleep(if is_woken { TICK } else { IDLE_TICK });
+        let HookState { conversation, turn, .. } = read_unlocked(&session_file.shown);
+        is_woken = turn.woken.is_some();
+        let (Some(conversation), Some(WokenTurn { began, idle: Some((transcript, idle_at)) })) =
+            (conversation, turn.woken.clone())
+        else {
+            continue;
+        };
+        // A turn that Esc has ended stays in this state, so only a change is worth a read.
+        let version = Some((idle_at, transcript.metadata().ok().map(|file| file.len())));
+        if version == last_read {
+            continue;
+        }
+        match woken_answer(&transcript, began..=idle_at).map(UnreportedTurnEnd::Answered) {
+            Some(end) => direct::end_turn(harness, place, session_file, &conversation, turn, end),
+            None => last_read = version,
+        }
     }
 }
 

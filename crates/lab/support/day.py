@@ -9,7 +9,7 @@ from collections.abc import Callable
 
 from support.agents import install, interrupt, is_idle, is_opencode_2
 from support.desk import PERMISSIVE
-from support.harnesses import HARNESSES, Codex, Copilot, Gemini, Harness, OpenCode
+from support.harnesses import HARNESSES, Codex, Copilot, Gemini, Harness, OpenCode, Qwen
 from support.lab import Person, Terminal, Window, until
 from support.model import Turn
 from support.players import Plain
@@ -94,6 +94,8 @@ class Day:
 
     def stop_and_clear(self) -> None:
         self.send_and_stop(kinds=["typed"])
+        if isinstance(self.agent, Qwen):  # On a busy computer, it reads the last Esc and the next key as one.
+            self.window.keys("C-e")
         self.window.type(self.agent.clear_command)
         # The first Enter may only accept the completion.
         is_cleared = until(lambda: until(lambda: "sleep 600" not in self.window.screen, 5) or self.window.keys("Enter"))

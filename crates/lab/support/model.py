@@ -32,6 +32,10 @@ class Reply:
     input_tokens: int = 10
 
 
+class Unfinished(str):
+    """The first words of an answer whose rest never comes. Only for OpenAI chat completions."""
+
+
 def strings(value):
     """Every text in a JSON value."""
     if isinstance(value, str):
@@ -340,4 +344,10 @@ class _Handler(http.server.BaseHTTPRequestHandler):
             (f"event: {event['type']}\n" if "type" in event else "") + f"data: {json.dumps(event)}\n\n"
             for event in events(answer, body, *details)
         ]
+        if isinstance(answer, Unfinished):
+            first, last = events(answer, body)
+            chunk = json.dumps(first | {"usage": last["usage"]})  # Some providers report the usage from the start.
+            self.wfile.write(f"HTTP/1.0 200 OK\r\ncontent-type: text/event-stream\r\n\r\ndata: {chunk}\n\n".encode())
+            self.rfile.read()  # until the harness hangs up
+            return None
         self._send(200, "text/event-stream", "".join(lines) + ("data: [DONE]\n\n" if events is _chat else ""))

@@ -16,14 +16,14 @@ use messaging_runtime::entropy::SystemRandom;
 use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde_json::Value;
 
-use super::stop::StopHookWait;
+use super::stop::{HookNextStep, StopHookWait};
 use super::{CALLS, HookHandler, HookOptions, session_state};
-use crate::form;
 use crate::hook_state::{LockedHookState, read_unlocked};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::{LoadedSessionFile, conversations};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
+use crate::{form, wake};
 
 /// How long the end of a turn waits for the agent's workers.
 const STOP_WAIT: Duration = Duration::from_secs(600);
@@ -69,8 +69,7 @@ pub fn begin_turn(
     Some(output.pointer("/hookSpecificOutput/additionalContext")?.as_str()?.to_owned())
 }
 
-/// Reports that Esc or an error ended the turn `since`, unless the conversation has
-/// moved on.
+/// Reports how the turn `since` has ended, unless the conversation has moved on.
 pub(crate) fn end_turn(
     harness: Harness,
     place: &Place,
@@ -79,18 +78,30 @@ pub(crate) fn end_turn(
     since: AgentTurnState,
     end: UnreportedTurnEnd,
 ) {
-    let failure = match end {
-        UnreportedTurnEnd::Interrupted => None,
-        UnreportedTurnEnd::Failed(error) => Some(error),
-    };
-    let event = HookEvent {
-        failure,
-        ..HookEvent::new(conversation, "Interrupt", HookEventKind::Interrupt)
+    let interrupt = HookEvent::new(conversation, "Interrupt", HookEventKind::Interrupt);
+    let event = match end {
+        UnreportedTurnEnd::Interrupted => interrupt,
+        UnreportedTurnEnd::Failed(error) => HookEvent { failure: Some(error), ..interrupt },
+        UnreportedTurnEnd::Answered(answer) => HookEvent {
+            answer: Some(answer),
+            is_late: true,
+            ..HookEvent::new(conversation, "Stop", HookEventKind::Stop { going_on: true })
+        },
     };
     let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
     let daemon = super::connect(place, Instant::now() + CALLS);
+    if daemon.is_none() && hook.event.is_late {
+        // The turn stays unfinished, so that the caller tries again.
+        return;
+    }
+
     let wait = StopHookWait { until: Instant::now(), since: Some(since) };
-    hook.update_turn_and_show_news(daemon, session_file, &wait, &mut |_| false, &mut SystemRandom);
+    let print = &mut |_: &Value| false;
+    let next_step =
+        hook.update_turn_and_show_news(daemon, session_file, &wait, print, &mut SystemRandom);
+    if let Some(HookNextStep::Wakes) = next_step {
+        wake::stop_waiter(place, session_file, true);
+    }
 }
 
 /// Frees the session file of a shared server's closed conversation, and notifies the daemon.

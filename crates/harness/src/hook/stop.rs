@@ -101,7 +101,7 @@ impl HookHandler<'_> {
         page: &NewsPage,
         wait: &StopHookWait,
     ) -> StopHookDecision {
-        if self.event.peer.is_some() {
+        if self.event.peer.is_some() || self.event.is_late {
             return self
                 .report_turn_end(session, shown)
                 .map_or(StopHookDecision::Pass, StopHookDecision::Remind);
@@ -212,9 +212,10 @@ impl HookHandler<'_> {
             return Some(HookNextStep::Waits(shown.turn.clone()));
         }
 
+        let awaits_idle = self.harness.row().hooks.reports_idle && !self.event.is_late;
         let reminds_by_wake = matches!(verdict, StopHookDecision::Remind(_))
-            && self.continues_by_wake(session.session_file, &page)
-            && !self.harness.row().hooks.reports_idle;
+            && (self.event.is_late || self.continues_by_wake(session.session_file, &page))
+            && !awaits_idle;
         let mut note = self.compose_hold_note(session, shown, verdict, &page, rng);
         if reminds_by_wake && let Some(HookNote { text, lines, .. }) = note.take() {
             shown.reminder = Some(PendingReminder { text, lines, has_woken: false });
@@ -233,7 +234,7 @@ impl HookHandler<'_> {
             // A turn for a peer runs alongside the agent's own, so its end does not make the
             // session idle.
             None if self.event.peer.is_some() => page.mark,
-            None if self.harness.row().hooks.reports_idle => page.mark,
+            None if awaits_idle => page.mark,
             None => {
                 if !page.entries.is_empty()
                     && self.queue_waiter_command(session.session_file).is_some()

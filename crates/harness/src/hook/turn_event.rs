@@ -106,7 +106,7 @@ impl HookHandler<'_> {
             }
             // Keep the agent busy while this hook may still block the stop. Otherwise the waiter
             // would also wake it.
-            _ => session_state(!self.ends_turn() || may_hold),
+            _ => session_state(!self.ends_turn() || (may_hold && !event.is_late)),
         };
 
         let daemon_outcome = daemon.and_then(|mut daemon| {
@@ -127,7 +127,7 @@ impl HookHandler<'_> {
             provider::window::record_in_hook(session_file, &session.registered.name, is_mid_turn);
             self.settle_pending_delivery(&mut session, step.proof, hook_state)?;
             self.report_activity(&mut session, hook_state, rng);
-            if wait.since.is_none() {
+            if wait.since.is_none() || event.is_late {
                 self.post_turn_text(&mut session);
             }
             if event.failure.is_some() {
@@ -171,7 +171,7 @@ impl HookHandler<'_> {
         let is_other_conversation =
             |known: &String| event.names_conversation && *known != event.conversation;
         if shown.conversation.as_ref().is_none_or(is_other_conversation) {
-            shown.begin_conversation(&event.conversation, clock::wall());
+            shown.begin_conversation(&event.conversation);
         }
         if event.kind.is_human_prompt() {
             shown.holds = 0;
@@ -184,6 +184,9 @@ impl HookHandler<'_> {
                 && step.proof != NewsDeliveryProof::None
             {
                 shown.unreported_interruption.get_or_insert(step.proof);
+            }
+            if self.harness.row().hooks.woken_answer.is_some() {
+                shown.turn.track_wake(event, clock::wall());
             }
             shown.record_event(event, step.proof);
             approval::expire_tickets(&mut shown.tickets, &event.kind);

@@ -1,6 +1,8 @@
 //! Qwen Code. Its settings, hooks and JSON output follow Claude Code's.
 //! Spec: §11 "Clients"
 
+mod transcript;
+
 use std::path::PathBuf;
 
 use messaging_core::{b64, random};
@@ -91,6 +93,7 @@ pub(super) static ROW: HarnessSpec = HarnessSpec {
         is_script,
         mcp_client: Some("qwen-cli-mcp-client"),
         reports_idle: true,
+        woken_answer: Some(transcript::woken_answer),
         start_turn,
         ..HarnessHookSpec::NONE
     },

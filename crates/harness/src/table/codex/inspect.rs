@@ -3,20 +3,14 @@
 //! Spec: §11 "After-tool delivery"
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead as _, BufReader, Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use messaging_runtime::ancestry::ProcessIdentity;
-use messaging_runtime::log::diagnostics::LogFailure as _;
 use serde::Deserialize;
 
-use crate::table::Harness;
+use crate::table::{Harness, json_lines};
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
-
-/// The most bytes of a transcript that one hook reads.
-const SCAN_BYTES: u64 = 8 << 20;
 
 /// One line of a transcript.
 #[derive(Deserialize)]
@@ -32,22 +26,11 @@ struct CodexTranscriptPayload {
     error: Option<serde_json::Value>,
 }
 
-fn read_transcript_lines(
-    transcript: &Path,
-    from: u64,
-) -> Option<impl Iterator<Item = CodexTranscriptLine>> {
-    let mut file =
-        transcript.is_file().then(|| File::open(transcript).ok_or_log("read the transcript"))??;
-    file.seek(SeekFrom::Start(from)).ok_or_log("read the transcript")?;
-    let lines = BufReader::new(file.take(SCAN_BYTES)).split(b'\n').map_while(Result::ok);
-    Some(lines.filter_map(|line| serde_json::from_slice(&line).ok()))
-}
-
 /// Whether the model was called again since the transcript was `length` bytes long. The evidence is
 /// a tool output followed by a new tool call. Hook events cannot show this, because a single script
 /// from the model raises many of them.
 pub(crate) fn was_model_called_since(transcript: &Path, length: u64) -> bool {
-    let items = read_transcript_lines(transcript, length).into_iter().flatten();
+    let items = json_lines::read::<CodexTranscriptLine>(transcript, length).into_iter().flatten();
     let mut kinds =
         items.filter(|line| line.r#type == "response_item").filter_map(|line| line.payload.r#type);
     kinds.any(|kind| kind.ends_with("_call_output")) && kinds.any(|kind| kind.ends_with("_call"))
@@ -60,7 +43,7 @@ pub(crate) fn turn_failure(turn: &AgentTurnState) -> Option<UnreportedTurnEnd> {
     let (transcript, began) = turn.transcript()?;
     let start_offset = began.max(transcript.metadata().ok()?.len().saturating_sub(TAIL_BYTES));
 
-    let turn_end_lines = read_transcript_lines(transcript, start_offset)?
+    let turn_end_lines = json_lines::read::<CodexTranscriptLine>(transcript, start_offset)?
         .filter(|line| line.payload.r#type.as_deref() == Some("task_complete"));
     let error = turn_end_lines.last()?.payload.error?;
     Some(UnreportedTurnEnd::Failed(error["message"].as_str().unwrap_or("unknown error").to_owned()))
@@ -68,7 +51,8 @@ pub(crate) fn turn_failure(turn: &AgentTurnState) -> Option<UnreportedTurnEnd> {
 
 /// Whether the conversation is a run of `codex exec`.
 pub(crate) fn is_headless(transcript: &Path) -> bool {
-    let first_line = read_transcript_lines(transcript, 0).and_then(|mut lines| lines.next());
+    let first_line =
+        json_lines::read::<CodexTranscriptLine>(transcript, 0).and_then(|mut lines| lines.next());
     first_line.and_then(|line| line.payload.source).is_some_and(|source| source == "exec")
 }
 

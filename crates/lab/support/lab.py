@@ -1,6 +1,7 @@
 """A relay and two persons with a daemon each, in a network namespace of their own. See README.md."""
 
 import ctypes
+import glob
 import json
 import os
 import pathlib
@@ -34,9 +35,10 @@ def isolate():
 def descendants(pid):
     """A process and all that it started, parents first."""
     yield pid
-    for children in pathlib.Path(f"/proc/{pid}/task").glob("*/children"):
+    # Unlike `Path.glob`, this one ignores a process that has just ended.
+    for children in glob.glob(f"/proc/{pid}/task/*/children"):
         try:
-            listed = children.read_text().split()
+            listed = pathlib.Path(children).read_text().split()
         except OSError:
             continue
         for child in listed:

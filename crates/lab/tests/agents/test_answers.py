@@ -158,6 +158,7 @@ def test_only_what_the_person_typed_is_their_instruction(lab, agent):
     assert "inside messaging-peer tags" not in turn.new, "the fence is explained once"
 
 
+@pytest.mark.only("claude-code")
 @pytest.mark.parametrize("harness, command", [(ClaudeCode, "/compact"), (Codex, "/compact"), (OpenCode, "/compact")])
 def test_the_fence_is_explained_again_after_compaction(lab, harness, command):
     agent = harness(lab.bob)

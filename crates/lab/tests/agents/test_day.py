@@ -11,6 +11,7 @@ from support.harnesses import HARNESSES, Qwen
 SEED = int(os.environ.get("LAB_SEED", "0"))
 
 
+@pytest.mark.only("claude-code")
 @pytest.mark.parametrize("seed", [SEED, pytest.param(SEED + 1, marks=pytest.mark.long)])
 @pytest.mark.parametrize("name", HARNESSES)
 def test_a_persons_day_leaves_no_request_behind(lab, name, seed):

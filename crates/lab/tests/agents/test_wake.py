@@ -27,6 +27,7 @@ def send_as_agent(person, to, text):
         assert not json.loads(server.stdout.readline())["result"]["isError"]
 
 
+@pytest.mark.only("claude-code")
 def test_an_idle_agent_is_woken_again_and_again(lab, agent):
     alice, bob = lab.alice, lab.bob
     merge(bob.home / ".messaging/config.json", {"outbound": {"causalLimit": 1}})

@@ -28,6 +28,7 @@ def pretend(person, program, output):
     path.chmod(0o755)
 
 
+@pytest.mark.long
 def test_an_old_claude_code_is_refused_and_keeps_the_persons_rules(lab):
     carol = Person(lab, "carol")
     (agent,) = install(carol, TOO_OLD, flags=None)
@@ -86,6 +87,7 @@ def test_the_oldest_supported_version_answers_a_question(lab, kind):
     assert kind is Gemini or can_wake(carol, "web")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("kind", "file", "text"),
     [
@@ -134,6 +136,7 @@ def test_init_is_not_ready_with_a_trailing_comma(lab):
     assert ran.returncode == 1 and "trailing comma" in ran.stdout and not has_hooks(agent)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("settings", "cause"),
     [

@@ -33,6 +33,7 @@ def save_conversation(agent, age, **how):
     return path
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("is_kept", [True, False])
 def test_claude_code_keeps_a_conversation_of_40_days_only_after_the_change(lab, is_kept):
     carol = Person(lab, "carol")
@@ -48,6 +49,7 @@ def test_claude_code_keeps_a_conversation_of_40_days_only_after_the_change(lab, 
     assert old.exists() if is_kept else until(lambda: not old.exists())
 
 
+@pytest.mark.long
 def test_a_project_that_would_delete_all_conversations_is_named(lab):
     carol = Person(lab, "carol")
     (agent,) = install(carol, ClaudeCode, flags=None)
@@ -97,6 +99,7 @@ def test_settings_that_claude_code_rejects_are_named_and_left_alone(lab):
         assert "cleanupPeriodDays" not in text or cause in history_warnings(carol)["settings_invalid"]
 
 
+@pytest.mark.long
 def test_init_offers_it_doctor_and_why_name_it_and_uninstall_leaves_it(lab):
     carol = Person(lab, "carol")
     (agent,) = install(carol, ClaudeCode, flags=None)

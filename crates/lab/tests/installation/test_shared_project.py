@@ -45,7 +45,7 @@ def runs_a_tool_without_complaint(agent):
     assert not re.search(r"(?i)hook.*(error|fail)|command not found|: not found", window.screen), window.screen
 
 
-@pytest.mark.also("copilot")
+@pytest.mark.long
 def test_each_harness_answers_a_question_as_itself(lab, agent):
     set_up_project(lab.bob)
     if isinstance(agent, Qwen):

@@ -35,6 +35,7 @@ def exchange_mail_and_chats(one, other):
         assert until(lambda s=sender, r=receiver: f"chat of {s.name}" in r.run("chat", s.name).stdout)
 
 
+@pytest.mark.only("claude-code")
 @pytest.mark.parametrize("kind", [ClaudeCode, Codex])
 @pytest.mark.parametrize(("old", "new"), [(CURRENT, LATER), pytest.param(RELEASED, CURRENT, marks=pytest.mark.long)])
 def test_an_agent_a_question_and_a_worker_go_on_through_an_upgrade(lab, kind, old, new):
@@ -83,6 +84,7 @@ def test_an_agent_a_question_and_a_worker_go_on_through_an_upgrade(lab, kind, ol
     assert [len(find_mail(carol, f"meanwhile {number}")) for number in range(10)] == [1] * 10
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", [ClaudeCode, Codex])
 def test_an_idle_agent_is_woken_after_an_upgrade(lab, kind):
     programs = lab.dir / "bin"

@@ -15,6 +15,7 @@ def assert_doctor_says(person, words):
     assert until(lambda: words in person.run("doctor").stdout), person.run("doctor").stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("variable", "script"),
     [

@@ -206,6 +206,7 @@ def test_the_interface_shows_and_follows_up_each_answer_by_itself(lab, ada):
     assert [answers[f"Reason {number}."]["stage"] for number in (0, 2)] == ["delivered"] * 2
 
 
+@pytest.mark.long
 def test_each_way_to_reply_to_an_answer_asks_a_question_only_with_a_question_mark(lab, ada):
     bob = PersonsTerminal(lab.bob)
     lab.bob.cli("inbox")

@@ -37,6 +37,7 @@ def shared_shop(lab, kind):
     return agent
 
 
+@pytest.mark.long
 @each_harness
 def test_an_answer_says_that_it_read_nothing_and_keeps_its_start_after_max_tokens(lab, kind):
     agent = shared_shop(lab, kind)

@@ -91,7 +91,8 @@ def test_a_share_on_bedrock_keeps_the_profiles_region_and_the_owners_model_ids(l
         assert all(path.startswith("/model/eu.") for path in paths) and any(model in path for path in paths), paths
 
 
-@pytest.mark.parametrize("provider", [pytest.param("amazon-bedrock", marks=pytest.mark.long), "amazon-bedrock-runtime"])
+@pytest.mark.long
+@pytest.mark.parametrize("provider", ["amazon-bedrock", "amazon-bedrock-runtime"])
 def test_codex_on_bedrock_asks_the_same_model_as_its_window(lab, provider):
     agent = open_shop(lab.bob, Codex)
     use_aws_profile(agent)
@@ -275,6 +276,7 @@ def test_the_screen_shows_the_provider_before_a_draft(lab):
     assert "It is 8123." in finish(asking)
 
 
+@pytest.mark.long
 @each_harness
 def test_a_rejected_key_fails_at_once(lab, kind):
     agent = open_shop(lab.bob, kind)

@@ -49,6 +49,7 @@ def asks(lab, to="bob/cli"):
     assert until(lambda: requests(lab.bob))
 
 
+@pytest.mark.only("claude-code")
 @pytest.mark.both_realms
 @pytest.mark.parametrize("kind", VERSIONS)
 def test_a_question_reaches_a_conversation_that_was_compacted_cleared_and_closed(lab, kind):

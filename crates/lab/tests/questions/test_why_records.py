@@ -6,6 +6,8 @@ Each text that the person types is in capitals and ends with -WORDS.
 import json
 import re
 
+import pytest
+
 from support.harnesses import ClaudeCode, Codex
 from support.lab import merge, until
 from support.record_kinds import unknown_kinds
@@ -103,6 +105,7 @@ def call_deferred(turn, name):
     return turn if name in turn.tools else turn.call("ToolSearch", {"query": f"select:{name}"})
 
 
+@pytest.mark.long
 def test_claude_codes_prompts_commands_and_edits_are_read(lab):
     record = RecordedWindow(lab, ClaudeCode)
     agent, work = record.agent, lab.bob.work
@@ -155,6 +158,7 @@ def test_claude_codes_prompts_commands_and_edits_are_read(lab):
     record.check(["rates.py:1"], ".claude/projects")
 
 
+@pytest.mark.long
 def test_claude_codes_dialogs_and_plans_are_read(lab):
     record = RecordedWindow(lab, ClaudeCode)
     agent, work = record.agent, lab.bob.work
@@ -209,6 +213,7 @@ def apply_patch(name, moved=""):
     return "functions.exec", f"text(await tools.apply_patch({json.dumps(patch)}))"
 
 
+@pytest.mark.long
 def test_codexs_prompts_commands_and_edits_are_read(lab):
     record = RecordedWindow(lab, Codex)
     agent, work = record.agent, lab.bob.work

@@ -174,8 +174,8 @@ def test_a_worker_is_searched_unless_an_offer_has_started_it(lab, kind):
     lead.kill()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
-@pytest.mark.also("gemini")
 def test_only_claude_code_and_codex_hear_of_the_tool(lab, kind):
     (agent,) = install(lab.bob, kind)
     _, turn = agent.work()

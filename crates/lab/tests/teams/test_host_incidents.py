@@ -44,6 +44,7 @@ def entry(person):
     return person.cli("team", "list")["seq"]
 
 
+@pytest.mark.long
 def test_two_people_who_have_both_run_invite_end_up_in_one_team(lab):
     ann, ben, _ = people(lab)
     line = ann.cli("invite", "ben", "--yes", "--address", "10.9.0.1")["line"]
@@ -174,9 +175,8 @@ def test_a_replaced_host_that_returns_after_eight_days_follows_in_two_steps(lab)
     exchange(ann, cat)
 
 
-@pytest.mark.parametrize(
-    "damage", ["deleted", *(pytest.param(kind, marks=pytest.mark.long) for kind in ("emptied", "overwritten", "cut"))]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("damage", ["deleted", "emptied", "overwritten", "cut"])
 def test_doctor_rebuilds_the_hosted_relays_database(lab, damage):
     ann, ben, cat = team(lab)
     cat.cli("daemon", "stop")
@@ -263,6 +263,7 @@ def test_a_members_second_computer_is_asked_about_prompts(lab):
     assert window.shows("desk can now answer"), window.screen
 
 
+@pytest.mark.long
 def test_a_team_moves_to_a_server_with_its_waiting_mail_and_files(lab):
     """Follows docs/teams/always-on.md."""
     ann, ben, cat = team(lab)

@@ -41,6 +41,7 @@ def chat(person, other):
     return [line["text"] for line in person.cli("chat", other)["lines"]]
 
 
+@pytest.mark.long
 def test_two_people_ask_answer_and_follow_up_through_dropped_connections(lab):
     alice, bob = lab.alice, lab.bob
     hers, his = paired_phone(alice, PORT + 1), paired_phone(bob)

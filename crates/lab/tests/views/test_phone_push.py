@@ -18,6 +18,7 @@ def phone(lab):
     return phone
 
 
+@pytest.mark.long
 def test_a_push_is_retried_with_the_same_signature_and_a_refusal_is_reported(lab, phone):
     phone.run("service.pushes.length = 0; service.statuses.push(429, 403)")
     lab.alice.cli("send", "bob", "Lunch?")

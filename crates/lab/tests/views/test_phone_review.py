@@ -105,6 +105,7 @@ def test_the_page_alone_allows_tests_asks_for_a_change_resolves_and_merges(lab, 
     assert sh(bob, "stat -c %a price.py") == "640\n" and not price.exists()
 
 
+@pytest.mark.long
 def test_the_page_shows_a_failed_check_and_pushes_after_its_question(lab, bob):
     link = "https://forge.example/team/shop/pull/new/tax"
     sh(bob, "git clone -q --bare . ~/shop.git; git remote add origin ~/shop.git")

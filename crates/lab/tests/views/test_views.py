@@ -2,6 +2,8 @@
 
 import re
 
+import pytest
+
 from support.approvals import prompts, touch
 from support.browser import Browser
 from support.desk import Desk
@@ -20,6 +22,7 @@ def paired_phone(lab):
     return phone
 
 
+@pytest.mark.long
 def test_all_three_views_show_the_same_title_facts_and_choices(lab):
     desk = Desk(lab, ClaudeCode, flags=[])
     bob = lab.bob

@@ -21,12 +21,12 @@ def result(lab):
     return lab.bob.cli("workers", "wait", "w")["workers"][0]["result"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "kind",
     [OpenCode, Kimi, Gemini, Copilot, Qwen],
     ids=["opencode", "kimi", "gemini", "copilot", "qwen"],
 )
-@pytest.mark.also("opencode", "kimi")
 def test_an_agent_is_approved_once_steered_once_and_has_one_address(lab, kind):
     bob = lab.bob
     agent = prepare(lab, kind)

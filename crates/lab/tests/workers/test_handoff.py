@@ -111,6 +111,7 @@ def test_no_hook_or_server_of_a_branch_runs_before_the_receiver_agrees(lab, kind
     assert until(ran.exists), "the test would have noticed an earlier run"
 
 
+@pytest.mark.long
 def test_a_handoff_that_cannot_be_continued_keeps_waiting(lab):
     alice = with_code(lab, lab.bob)
     shell(lab.alice, "git commit -q --allow-empty -m pushed; git push -q")
@@ -184,6 +185,7 @@ def test_an_agents_handoff_has_only_its_own_conversation_and_waits_for_its_perso
     assert wait_for_handoff(lab.bob)["text"] == "Taxes are next."
 
 
+@pytest.mark.long
 def test_a_handoff_from_ones_own_device_can_be_denied(lab):
     server, there, _ = choose_receiver(lab, "me")
     with_code(lab, server)

@@ -51,6 +51,7 @@ def state(person):
     return sh(person, "git rev-parse HEAD; git status --porcelain; git stash list; cat .git/config .git/hooks/*")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("manager", MANAGERS)
 def test_a_hook_manager_refuses_fixes_and_passes_a_merge(bob, manager):
     file, text, install = MANAGERS[manager]
@@ -75,6 +76,7 @@ def test_a_hook_manager_refuses_fixes_and_passes_a_merge(bob, manager):
     assert state(bob).split("\n", 1)[1] == before.split("\n", 1)[1]
 
 
+@pytest.mark.long
 def test_a_setup_that_installs_pre_commit_leaves_the_persons_hook_alone(bob):
     (bob.work / ".pre-commit-config.yaml").write_text(PRE_COMMIT)
     (bob.work / "lint").write_text(LINT)

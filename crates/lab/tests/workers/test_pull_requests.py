@@ -36,9 +36,8 @@ def finish_work(person, report="Added the tax."):
     return ended(person)["cwd"]
 
 
-@pytest.mark.parametrize(
-    "kind", [ClaudeCode, pytest.param(Codex, marks=pytest.mark.long)], ids=["claude-code", "codex"]
-)
+@pytest.mark.long
+@pytest.mark.parametrize("kind", [ClaudeCode, Codex], ids=["claude-code", "codex"])
 def test_work_is_checked_handed_back_reviewed_and_squashed_at_gitea(bob, kind):
     (agent,) = install(bob, kind)
     gitea = Gitea(bob)
@@ -149,6 +148,7 @@ def test_a_forks_request_is_opened_upstream_with_its_template(bob, forge):
     assert "tax" not in server.git("branch") and bob.cli("pr", "w")["url"] == server.link(1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("fork", "is_open"), [("acme/shop", False), ("team/copy", False), ("team/copy", True)])
 def test_a_request_from_an_organisations_fork_names_the_fork(bob, fork, is_open):
     server = GitHub(bob)
@@ -183,6 +183,7 @@ def test_only_a_host_that_the_program_is_set_up_for_gets_its_token(bob, forge):
     assert bob.cli("pr", "w", "--yes")["opened"]
 
 
+@pytest.mark.long
 def test_the_persons_text_replaces_the_report_and_an_edit_outlasts_a_failure(bob):
     server = GitHub(bob)
     finish_work(bob)

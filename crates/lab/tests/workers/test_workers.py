@@ -56,6 +56,7 @@ def test_claude_code_spawns_three_harnesses_steers_one_and_is_shown_each_result_
     assert {agent["agent"] for agent in lab.bob.cli("agents")["agents"]} <= {"cli", "mcp"}
 
 
+@pytest.mark.only("claude-code")
 @pytest.mark.parametrize("kind", HARNESSES.values(), ids=HARNESSES)
 def test_a_preset_is_steered_must_reply_and_is_resumed(lab, kind):
     bob = lab.bob

@@ -243,6 +243,10 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
         );
     }
     checks.extend(platform::run_platform_checks(context, &home, status.as_ref()).await);
+    if checks.iter().any(|check| check.code == Some("host_stopped")) {
+        // That check names the cause, and this one would blame the network.
+        checks.retain(|check| check.id != "relay");
+    }
     match server_problems::missing_tau_data(&home) {
         Some((problem, remedy)) => checks.push(DoctorCheck::fail("tau_data", problem, remedy)),
         None => checks.extend(tau::run_tau_checks(&home).await),

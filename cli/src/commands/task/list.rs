@@ -19,6 +19,7 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::help::complete;
 use crate::input::address::CliRecipient;
+use crate::input::address::labels::describe_unknown_label;
 use crate::mail::mailbox::CliMailbox;
 use crate::terminal::render::task::authors::TaskTextFencer;
 use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
@@ -147,7 +148,7 @@ impl TaskListArgs {
                 TaskRoleArg::Asked => TaskRole::Executor,
             }),
             states: self.state.iter().map(|state| state.to_task_state()).collect(),
-            peer,
+            peer: peer.clone(),
         };
 
         let mailbox = CliMailbox::of(context, Some(&self.mailbox))?;
@@ -188,6 +189,9 @@ impl TaskListArgs {
                 format!("Task {} may still be running: its cancel is not confirmed.", task.id)
             })
             .collect();
+        if let Some(peer) = peer.filter(|_| page.tasks.is_empty()) {
+            notes.extend(describe_unknown_label(&link, &peer).await);
+        }
         notes.extend(page.next_cursor.map(|cursor| format!("More results: --cursor {cursor}")));
         Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })
     }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use messaging_core::ids::{Address, Label, PersonId};
+use messaging_core::ids::{Address, Label, PersonId, SessionAddress};
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
 
@@ -33,6 +33,20 @@ pub(super) async fn confirmed_labels(link: &DaemonLink<'_>, person: &PersonId) -
 
     let is_confirmed = |id| attention.unconfirmed.iter().all(|new| new.device != id);
     devices.into_iter().filter_map(|(id, label)| is_confirmed(id).then_some(label)).collect()
+}
+
+/// Says that none of a person's devices has the address's label, if that is so.
+pub(crate) async fn describe_unknown_label(
+    link: &DaemonLink<'_>,
+    address: &SessionAddress,
+) -> Option<String> {
+    let labels = confirmed_labels(link, &PersonId::parse(address.person()).ok()?).await;
+    let names = || labels.iter().map(Label::as_str);
+    let typed = address.label();
+    (!labels.is_empty() && names().all(|label| label != typed)).then(|| {
+        let choices: Vec<_> = names().take(MAX_SUGGESTED_DEVICES).collect();
+        format!("No device has the label {typed}. Try {}.", choices.join(" or "))
+    })
 }
 
 /// Suggests `to` with the label that is one typo away, or else with each of its person's labels.

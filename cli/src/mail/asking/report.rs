@@ -101,6 +101,7 @@ pub(super) async fn build_outcome_report(
     };
     let mut exit_code = CliExitCode::Done;
     let mut note = None;
+    let mut shows_task = false;
     let text = match look.outcome {
         Outcome::Reply => match &look.task {
             Some(found) => task::report_task(&context.screen, &names, found).text,
@@ -162,6 +163,7 @@ pub(super) async fn build_outcome_report(
             match (&look.task, look.code) {
                 (Some(found), None) if found.task.status.state.is_terminal() => {
                     exit_code = CliExitCode::Failed;
+                    shows_task = true;
                     task::report_task(&context.screen, &names, found).text
                 }
                 _ if look.is_discarded => {
@@ -224,6 +226,9 @@ pub(super) async fn build_outcome_report(
         *note += &format!("\n{}", suggest_share(posted, share).await);
     }
 
+    // An answer and a task's report are laid out already.
+    let is_prose = look.outcome != Outcome::Reply && !shows_task;
+    let text = if is_prose { context.screen.wrap(&text) } else { text };
     let report = CliOutput { exit: exit_code, ..CliOutput::new(document, text) };
     Ok(match note {
         Some(note) => report.with_note(note),

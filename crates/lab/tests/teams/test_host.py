@@ -63,6 +63,7 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     ann.cli("team", "host", "--stop", "--yes")
     assert until(lambda: "host_stopped" in failing(ann))
     assert "stopped hosting" in ann.run("status").stdout
+    assert "network" not in ann.run("doctor").stdout
     assert ann.cli("team", "host", "--yes")["relay"] == hosted["relay"]
     assert "stopped hosting" not in ann.run("status").stdout
     ann.cli("team", "host", "--stop", "--yes")

@@ -73,9 +73,15 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
         shown = send(typed)
         assert advice in shown and "ENDED 0" not in shown, shown
     assert '"me@server"' in send("server", "ask") and bob.run("sent").stdout == ""
+    assert "or server." in bob.run("task", "list", "--with", "me/web@sevrer").stderr
+    assert "No device" not in bob.run("task", "list", "--with", "me/web@server").stderr
 
     for meant in ["me@server", "web@server", f"alice/cli@{label}"]:
         assert "ENDED 0" in send(meant)
+
+    server.cli("daemon", "stop")
+    shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")
+    assert "pending: no answer from\nweb@server yet" in shown, shown
 
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):

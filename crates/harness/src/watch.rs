@@ -66,7 +66,7 @@ pub fn start(
             watch_unreported_turn_ends(harness, &place, &session_file, wake, silent_end)
         });
     }
-    if let Some(woken_answer) = harness.row().hooks.woken_answer.filter(|_| wake) {
+    if wake && let Some(woken_answer) = harness.row().hooks.woken_answer {
         let place = place.clone();
         let session_file = session_file.clone();
         std::thread::spawn(move || {

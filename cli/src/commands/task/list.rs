@@ -189,8 +189,10 @@ impl TaskListArgs {
                 format!("Task {} may still be running: its cancel is not confirmed.", task.id)
             })
             .collect();
-        if let Some(peer) = peer.filter(|_| page.tasks.is_empty()) {
-            notes.extend(describe_unknown_label(&link, &peer).await);
+        if page.tasks.is_empty()
+            && let (Some(peer), Some(typed)) = (&peer, &self.peer)
+        {
+            notes.extend(describe_unknown_label(&link, peer, typed).await);
         }
         notes.extend(page.next_cursor.map(|cursor| format!("More results: --cursor {cursor}")));
         Ok(if notes.is_empty() { report } else { report.with_note(notes.join("\n")) })

@@ -35,17 +35,19 @@ pub(super) async fn confirmed_labels(link: &DaemonLink<'_>, person: &PersonId) -
     devices.into_iter().filter_map(|(id, label)| is_confirmed(id).then_some(label)).collect()
 }
 
-/// Says that none of a person's devices has the address's label, if that is so.
+/// Says that none of a person's devices has the address's label, if that is so, and suggests what was `typed` with theirs.
 pub(crate) async fn describe_unknown_label(
     link: &DaemonLink<'_>,
     address: &SessionAddress,
+    typed: &str,
 ) -> Option<String> {
     let labels = confirmed_labels(link, &PersonId::parse(address.person()).ok()?).await;
     let names = || labels.iter().map(Label::as_str);
-    let typed = address.label();
-    (!labels.is_empty() && names().all(|label| label != typed)).then(|| {
-        let choices: Vec<_> = names().take(MAX_SUGGESTED_DEVICES).collect();
-        format!("No device has the label {typed}. Try {}.", choices.join(" or "))
+    let (agent, _) = typed.rsplit_once('@')?;
+    (!labels.is_empty() && names().all(|label| label != address.label())).then(|| {
+        let choices: Vec<_> =
+            names().take(MAX_SUGGESTED_DEVICES).map(|label| format!("{agent}@{label}")).collect();
+        format!("No device has the label {}. Try {}.", address.label(), choices.join(" or "))
     })
 }
 

@@ -73,7 +73,7 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
         shown = send(typed)
         assert advice in shown and "ENDED 0" not in shown, shown
     assert '"me@server"' in send("server", "ask") and bob.run("sent").stdout == ""
-    assert "or server." in bob.run("task", "list", "--with", "me/web@sevrer").stderr
+    assert "or me/web@server." in bob.run("task", "list", "--with", "me/web@sevrer").stderr
     assert "No device" not in bob.run("task", "list", "--with", "me/web@server").stderr
 
     for meant in ["me@server", "web@server", f"alice/cli@{label}"]:

@@ -24,6 +24,7 @@ use crate::input::body::{self, TextPurpose};
 use crate::mail::answering::input::{UNKNOWN_KEY, ask_menu};
 use crate::mail::files;
 use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::forecast::DeliveryCaveats;
 use crate::mail::sending::outcome::report_send;
 use crate::mail::sending::single_result;
 use crate::terminal::prompt;
@@ -213,7 +214,12 @@ async fn send(
 
     let name = &recipient.name;
     if result.waiting.is_some() || result.stage.is_final() {
-        return Ok(report_send(&result, name, crate::exit::CliExitCode::Done, false));
+        return Ok(report_send(
+            &result,
+            name,
+            crate::exit::CliExitCode::Done,
+            DeliveryCaveats::default(),
+        ));
     }
     let text = format!("Handed over to {name}, as {}.\n", result.envelope_id);
     Ok(CliOutput::of(&result, text).with_note(format!(

@@ -14,6 +14,7 @@ use crate::agents::workers::caller::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::help::complete;
+use crate::input::address::labels::suggest_label;
 use crate::input::item::MailboxItemRef;
 use target::CommandTarget;
 
@@ -166,7 +167,12 @@ async fn expand_job(
     };
     let job = match named_target {
         CommandTarget::Agent { address, .. } => {
-            target::only_job(&worker_client, verb, Some(&address)).await?
+            match target::only_job(&worker_client, verb, Some(&address)).await {
+                Err(fault) if fault.code == Code::NotFound => {
+                    return Err(suggest_label(&worker_client.link, fault, &address).await);
+                }
+                job => job?,
+            }
         }
         other => other,
     };

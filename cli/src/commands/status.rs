@@ -5,6 +5,8 @@ mod brief;
 
 use std::time::Duration;
 
+use messaging_harness::table::Harness;
+
 use crate::computer::harness_setup::programs::is_hook_program_intact;
 use crate::computer::health::harnesses::has_broken_hook_program;
 use crate::computer::status_report::StatusCommandData;
@@ -62,7 +64,8 @@ impl StatusArgs {
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let mut overview = StatusCommandData::fetch_when_settled(context, &link).await?;
             // Reading every harness's settings costs more still, so it needs a suspicion.
-            if !is_intact.await.unwrap_or(true) && has_broken_hook_program(context) {
+            if !is_intact.await.unwrap_or(true) && has_broken_hook_program(context, Harness::EVERY)
+            {
                 let text = "their program is missing or damaged, so your agents get no mail; \
                             run `messaging doctor`";
                 overview.server_problems.push(("Hooks", text.to_owned()));

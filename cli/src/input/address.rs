@@ -48,8 +48,11 @@ impl CliRecipient {
         let text = &input::address(text);
         let invalid_address_error = || {
             // Long input is not echoed: it may be a message or a ticket in the wrong argument.
-            let quoted_input =
-                if text.len() <= 40 { format!(" \"{}\"", safe_line(text)) } else { String::new() };
+            let quoted_input = if text.len() <= 40 {
+                format!(" \"{}\"", safe_line(text))
+            } else {
+                format!(" of {} characters", text.chars().count())
+            };
             let order_hint =
                 if text.contains(' ') { " The text comes after the recipient." } else { "" };
             CliError::usage(

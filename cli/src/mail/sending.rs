@@ -4,6 +4,7 @@
 mod broadcast;
 mod chat_report;
 mod draft;
+pub(crate) mod forecast;
 mod interrupted;
 pub(crate) mod missing_grant;
 pub(crate) mod outcome;
@@ -44,6 +45,7 @@ use crate::mail::mailbox::CliMailbox;
 use crate::mail::{exchange, files, waiting};
 use crate::terminal::render::CliOutput;
 use chat_report::{report_chat_status, stranger_email};
+use forecast::DeliveryCaveats;
 pub(crate) use interrupted::{CHECK_SENT, explain_unknown_outcome};
 use missing_grant::missing_grant_remedy;
 use outcome::{is_share, recipient_advice, report_send};
@@ -257,10 +259,11 @@ impl MessageArgs {
             )));
         }
 
-        let needs_approval =
+        let mut caveats = DeliveryCaveats::fetch(context, &link, &result).await;
+        caveats.asks_first =
             !is_reply && !context.globals.json && outcome::may_need_approval(&link, &result).await;
         let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
-        let mut send_report = report_send(&result, &to, exit_code, needs_approval);
+        let mut send_report = report_send(&result, &to, exit_code, caveats);
         if let Some(text) = outcome::describe_tau_send(&link, &result, &to).await {
             send_report.text = text;
         }
@@ -288,7 +291,7 @@ impl MessageArgs {
             send_report.note =
                 Some(format!("Its owner has not allowed your requests. Next: {remedy}"));
         }
-        if send_report.note.is_none() && !context.globals.json {
+        if send_report.note.is_none() && !context.globals.json && !caveats.has_local_fault() {
             send_report.note = recipient_advice(&link, &result).await;
         }
         if send_report.note.is_none()
@@ -581,7 +584,7 @@ mod tests {
             &sent(Stage::Accepted, None, Some(Expect::NextTurn)),
             TO,
             CliExitCode::Done,
-            false,
+            DeliveryCaveats::default(),
         );
         assert_eq!(report.text, "accepted to alice/api@laptop (will see it at its next turn)\n");
         assert_eq!(report.exit, CliExitCode::Done);
@@ -593,16 +596,25 @@ mod tests {
             &sent(Stage::Held, None, Some(Expect::OnRead)),
             TO,
             CliExitCode::Done,
-            false,
+            DeliveryCaveats::default(),
         );
         assert_eq!(report.text, "waiting for approval to reach alice/api@laptop\n");
+    }
+
+    #[test]
+    fn a_message_that_has_moved_on_no_longer_waits_for_a_device() {
+        for stage in [Stage::Accepted, Stage::Relayed, Stage::Delivered, Stage::Read] {
+            let result = sent(stage, None, Some(Expect::Offline));
+            let report = report_send(&result, TO, CliExitCode::Done, DeliveryCaveats::default());
+            assert_eq!(report.text.contains("offline"), stage == Stage::Accepted, "{stage:?}");
+        }
     }
 
     #[test]
     fn send_report_prints_the_task_id() {
         let mut task = sent(Stage::Accepted, None, None);
         task.task_id = Some(task.envelope_id);
-        let report = report_send(&task, TO, CliExitCode::Done, false);
+        let report = report_send(&task, TO, CliExitCode::Done, DeliveryCaveats::default());
         assert_eq!(report.text, "accepted to alice/api@laptop\ntask 01ARZ3NDEKTSV4RRFFQ69G5FAV\n");
     }
 
@@ -612,7 +624,7 @@ mod tests {
             &sent(Stage::Rejected, Some(Code::Refused), None),
             TO,
             CliExitCode::Done,
-            false,
+            DeliveryCaveats::default(),
         );
         assert_eq!(report.text, "rejected by alice/api@laptop: refused\n");
         assert_eq!(report.exit, CliExitCode::Refused);
@@ -621,8 +633,12 @@ mod tests {
 
     #[test]
     fn wait_timeout_has_its_own_exit_status() {
-        let report =
-            report_send(&sent(Stage::Delivered, None, None), TO, CliExitCode::WaitEnded, false);
+        let report = report_send(
+            &sent(Stage::Delivered, None, None),
+            TO,
+            CliExitCode::WaitEnded,
+            DeliveryCaveats::default(),
+        );
         assert_eq!(report.exit, CliExitCode::WaitEnded);
         assert_eq!(report.json["stage"], "delivered");
     }

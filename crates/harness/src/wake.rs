@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 
 use messaging_client::blocking::Blocking;
 use messaging_client::{Place, Socket};
-use messaging_core::time::Ms;
 use messaging_ipc::call::NewsDismiss;
 use messaging_ipc::methods::news::Dismiss;
 use messaging_runtime::ancestry::ProcessAncestry;
@@ -31,6 +30,7 @@ use crate::session_file::{self, LoadedSessionFile};
 use crate::table::WakeMethod;
 use crate::table::codex;
 use crate::teams::DaemonLocation;
+use crate::turn::WokenTurn;
 
 /// The retry delay while the server or the daemon is unavailable.
 pub(crate) const RETRY: Duration = Duration::from_millis(250);
@@ -224,7 +224,7 @@ pub(crate) fn serve(
 ) -> Option<()> {
     let start_turn = |session_file: &LoadedSessionFile| {
         let wakes_before = read_unlocked(&session_file.shown).wakes;
-        wait_for_late_answer(session_file);
+        wait_for_late_answer(harness, session_file);
         if read_unlocked(&session_file.shown).wakes != wakes_before {
             // The person's prompt has shown the mail.
             return Some(());
@@ -239,16 +239,14 @@ pub(crate) fn serve(
     wake_repeatedly(place, None, || LoadedSessionFile::read_at(&session_file.shown), start_turn)
 }
 
-/// Gives the answer of a turn without a stop hook time to reach the transcript, because the next turn would discard it.
-fn wait_for_late_answer(session_file: &LoadedSessionFile) {
-    let is_due = |(_, idle_at): (_, Ms)| {
-        Duration::from_millis(clock::wall().distance(idle_at)) < LATE_ANSWER
-    };
-    while read_unlocked(&session_file.shown)
-        .turn
-        .woken
-        .and_then(|turn| turn.idle)
-        .is_some_and(is_due)
+/// Gives the answer of a turn without a stop hook time to reach the transcript, and then the daemon, because the next turn
+/// would discard it.
+fn wait_for_late_answer(harness: Harness, session_file: &LoadedSessionFile) {
+    let Some(woken_answer) = harness.row().hooks.woken_answer else { return };
+    while let Some(WokenTurn { began, idle: Some((transcript, idle_at)) }) =
+        read_unlocked(&session_file.shown).turn.woken
+        && (Duration::from_millis(clock::wall().distance(idle_at)) < LATE_ANSWER
+            || woken_answer(&transcript, began..=idle_at).is_some())
     {
         std::thread::sleep(TICK);
     }

@@ -156,6 +156,7 @@ fn watch_skipped_stops(
     woken_answer: WokenAnswerReader,
 ) -> ! {
     let mut last_read = None;
+    let mut answer = None;
     let mut is_woken = false;
     loop {
         std::thread::sleep(if is_woken { TICK } else { IDLE_TICK });
@@ -168,12 +169,12 @@ fn watch_skipped_stops(
         };
         // A turn that Esc has ended stays in this state, so only a change is worth a read.
         let version = Some((idle_at, transcript.metadata().ok().map(|file| file.len())));
-        if version == last_read {
-            continue;
+        if version != last_read {
+            answer = woken_answer(&transcript, began..=idle_at);
+            last_read = version;
         }
-        match woken_answer(&transcript, began..=idle_at).map(UnreportedTurnEnd::Answered) {
-            Some(end) => direct::end_turn(harness, place, session_file, &conversation, turn, end),
-            None => last_read = version,
+        if let Some(end) = answer.clone().map(UnreportedTurnEnd::Answered) {
+            direct::end_turn(harness, place, session_file, &conversation, turn, end);
         }
     }
 }

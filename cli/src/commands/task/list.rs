@@ -7,22 +7,24 @@ use clap::ValueEnum;
 use clap_complete::ArgValueCompleter;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::wording::task_state;
+use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::task::TaskState;
 use messaging_ipc::call;
 use messaging_ipc::methods::task::{ListAll, ListTasks, TaskPage};
 use messaging_ipc::params::Nothing;
-use messaging_ipc::scalars::{Count, List, SessionKey, Str};
+use messaging_ipc::scalars::{Count, List, SessionKey, Str, Target};
 use messaging_ipc::shapes::{PeerRef, TaskListItem, TaskRole};
+use messaging_worker::WorkerRunRecord;
 
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::help::complete;
 use crate::input::address::CliRecipient;
-use crate::input::address::labels::describe_unknown_label;
+use crate::input::address::labels::{describe_unknown_label, suggest_own_device};
 use crate::mail::mailbox::CliMailbox;
 use crate::terminal::render::task::authors::TaskTextFencer;
-use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time};
+use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
 use crate::terminal::screen::TextStyle;
 
 /// List tasks, most recently updated first
@@ -47,7 +49,7 @@ pub(crate) struct TaskListArgs {
     /// Show only tasks in this state; repeatable
     #[arg(long, value_name = "STATE")]
     state: Vec<TaskStateArg>,
-    /// Show only tasks with this agent: <person>/<agent>@<label>, or your own as me/<agent> or <agent>
+    /// Show only tasks with this agent: <person>/<agent>[@<label>], or your own as me/<agent> or <agent>
     #[arg(long = "with", value_name = "ADDRESS", add = ArgValueCompleter::new(complete::recipients))]
     peer: Option<String>,
     /// Show at most this many results
@@ -220,36 +222,47 @@ fn render_all_agents_table(context: &CliContext, names: &DisplayNames, page: &Ta
     table.render(&context.screen)
 }
 
-/// Resolves the `--with` argument to an agent's full address.
+/// Resolves the `--with` argument to an agent's full address. Without a label, it must name an agent on one device.
 async fn resolve_peer_address(
     context: &CliContext,
     text: &str,
 ) -> Result<SessionAddress, CliError> {
-    let incomplete_address_error = || {
+    let no_agent_error = || {
         CliError::usage(
-            "--with needs a full address: <person>/<agent>@<label>",
-            "write <person>/<agent>@<label>.",
+            "--with needs an agent",
+            "write PERSON/AGENT, or the name of one of yours; `messaging contact list` shows them.",
         )
     };
-    let recipient =
-        CliRecipient::parse_agent(context, text).await.map_err(|_| incomplete_address_error())?;
-    let has_label = text.split('/').next_back().is_some_and(|agent| agent.contains('@'));
-    let is_full_address =
-        matches!(recipient, CliRecipient::MyAgent(..)) || (recipient.is_agent() && has_label);
-    if !is_full_address {
-        return Err(incomplete_address_error());
-    }
+    let recipient = CliRecipient::parse_agent(context, text).await.map_err(|fault| {
+        if fault.code == Code::AmbiguousAddress { fault } else { no_agent_error() }
+    })?;
     let link = context.connect().await?;
-    let mut address = recipient.resolve(&link).await?.to_string();
-    if !address.contains('@') {
-        let own_identity = link
-            .call::<call::DaemonStatus>(&Nothing {})
-            .await?
-            .identity
-            .ok_or_else(incomplete_address_error)?;
-        address = format!("{address}@{}", own_identity.label);
+    if !recipient.is_agent() {
+        return Err(suggest_own_device(&link, no_agent_error(), text).await);
     }
-    SessionAddress::parse(&address).map_err(|_| incomplete_address_error())
+    let Target::Agent(address) = recipient.resolve(&link).await? else {
+        return Err(no_agent_error());
+    };
+    if let Ok(full) = SessionAddress::parse(&address.to_string()) {
+        return Ok(full);
+    }
+
+    let mut namesakes = link.call::<call::ContactsList>(&Nothing {}).await?.entries;
+    namesakes.retain(|entry| entry.person == address.person && entry.agent == address.session);
+    let is_elsewhere = !namesakes.is_empty()
+        && namesakes.iter().all(|entry| entry.own.is_none())
+        && !WorkerRunRecord::exists(&context.socket_location()?, &address.session);
+    let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
+    match (identity, namesakes.as_slice()) {
+        (Some(own), _) if own.person == address.person && !is_elsewhere => {
+            SessionAddress::parse(&format!("{address}@{}", own.label)).map_err(|_| no_agent_error())
+        }
+        (_, [only]) => Ok(only.address.clone()),
+        _ => Err(CliError::usage(
+            format!("cannot tell on which device \"{}\" runs", safe_line(text)),
+            "add its label, as in bob/shop@desk; `messaging contact list` shows the labels.",
+        )),
+    }
 }
 
 fn task_row(context: &CliContext, names: &DisplayNames, task: &TaskListItem) -> [TableCell; 5] {

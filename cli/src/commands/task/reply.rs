@@ -20,6 +20,7 @@ use crate::help::complete;
 use crate::input::body;
 use crate::input::item::MailboxItemRef;
 use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::forecast::DeliveryCaveats;
 use crate::mail::sending::{self, outcome};
 use crate::terminal::render::CliOutput;
 
@@ -82,6 +83,7 @@ impl TaskReplyArgs {
         )?;
         let recipient_name =
             link.fetch_display_names(&result.to).await.with_person_name(&result.to);
-        Ok(outcome::report_send(&result, &recipient_name, CliExitCode::Done, false))
+        let caveats = DeliveryCaveats::fetch(context, &link, &result).await;
+        Ok(outcome::report_send(&result, &recipient_name, CliExitCode::Done, caveats))
     }
 }

@@ -117,13 +117,13 @@ pub(crate) fn is_any_set_up(context: &CliContext) -> bool {
     })
 }
 
-/// Whether the user's set-up of any harness names a hook program that is missing or damaged.
-pub(crate) fn has_broken_hook_program(context: &CliContext) -> bool {
+/// Whether the user's set-up of one of `harnesses` names a hook program that is missing or damaged.
+pub(crate) fn has_broken_hook_program(context: &CliContext, harnesses: &[Harness]) -> bool {
     let Ok(places) = user_settings_dirs(context) else { return false };
     let read = |harness: &Harness| {
         InstalledHarnessSetup::read(*harness, &SetupScope::User, &places).ok().flatten()
     };
-    Harness::EVERY.iter().filter_map(read).flat_map(|setup| setup.programs).any(|program| {
+    harnesses.iter().filter_map(read).flat_map(|setup| setup.programs).any(|program| {
         let path = Path::new(&program);
         (path.is_absolute() && !path.is_file()) || is_stale_hook_program(context, path)
     })

@@ -35,7 +35,7 @@ pub(super) async fn confirmed_labels(link: &DaemonLink<'_>, person: &PersonId) -
     devices.into_iter().filter_map(|(id, label)| is_confirmed(id).then_some(label)).collect()
 }
 
-/// Says that none of a person's devices has the address's label, if that is so, and suggests what was `typed` with theirs.
+/// Says that none of a person's confirmed devices has the address's label, if that is so, and suggests what was `typed` with theirs.
 pub(crate) async fn describe_unknown_label(
     link: &DaemonLink<'_>,
     address: &SessionAddress,
@@ -47,7 +47,11 @@ pub(crate) async fn describe_unknown_label(
     (!labels.is_empty() && names().all(|label| label != address.label())).then(|| {
         let choices: Vec<_> =
             names().take(MAX_SUGGESTED_DEVICES).map(|label| format!("{agent}@{label}")).collect();
-        format!("No device has the label {}. Try {}.", address.label(), choices.join(" or "))
+        format!(
+            "No confirmed device has the label {}. Try {}.",
+            address.label(),
+            choices.join(" or ")
+        )
     })
 }
 

@@ -20,10 +20,17 @@ use super::{
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 
+/// What a command accepts, so that its advice names nothing else.
+#[derive(Clone, Copy)]
+enum Wanted {
+    Agent,
+    AgentOrPerson,
+}
+
 impl CliRecipient {
     /// Parses an agent's address, or the short name of one of the person's own.
     pub(crate) async fn parse_agent(context: &CliContext, text: &str) -> Result<Self, CliError> {
-        match find_own_agent(context, text).await? {
+        match find_own_agent(context, text, Wanted::Agent).await? {
             Some(agent) => Ok(agent),
             None => parse_or_correct(context, text).await,
         }
@@ -33,7 +40,8 @@ impl CliRecipient {
     ///
     /// Errors: `ambiguous_address` for a short name that both an agent and a teammate or colleague have.
     pub(crate) async fn parse_any(context: &CliContext, text: &str) -> Result<Self, CliError> {
-        let Some(agent) = find_own_agent(context, text).await.transpose() else {
+        let Some(agent) = find_own_agent(context, text, Wanted::AgentOrPerson).await.transpose()
+        else {
             return parse_or_correct(context, text).await;
         };
         let Ok(person) = Self::parse(text) else { return agent };
@@ -97,6 +105,7 @@ pub(crate) async fn is_local(link: &DaemonLink<'_>, address: &Address) -> bool {
 async fn find_own_agent(
     context: &CliContext,
     text: &str,
+    wanted: Wanted,
 ) -> Result<Option<CliRecipient>, CliError> {
     let text = input::address(text);
     let Ok(CliRecipient::MyAgent(name, label)) = CliRecipient::parse(&format!("me/{text}")) else {
@@ -148,9 +157,14 @@ async fn find_own_agent(
                 return Ok(None);
             }
             let message = format!("{name} is a colleague, but {label} is your own device");
-            return Err(CliError::new(Code::AmbiguousAddress, message).with_remedy(format!(
-                "write {name} for the colleague, {name}/AGENT for an agent of theirs, or me/{name}@{label} for one of yours."
-            )));
+            let theirs = match wanted {
+                Wanted::Agent => format!("{name}/AGENT for an agent of theirs"),
+                Wanted::AgentOrPerson => {
+                    format!("{name} for the colleague, {name}/AGENT for an agent of theirs")
+                }
+            };
+            return Err(CliError::new(Code::AmbiguousAddress, message)
+                .with_remedy(format!("write {theirs}, or me/{name}@{label} for one of yours.")));
         }
         return Ok(is_own.then_some(CliRecipient::MyAgent(name, Some(label))));
     };

@@ -19,6 +19,7 @@ use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::exit::CliExitCode;
 use crate::mail::mailbox::CliMailbox;
+use crate::mail::sending::forecast::DeliveryCaveats;
 use crate::mail::sending::outcome::report_send;
 use crate::mail::sending::wait::wait_for_stage;
 use crate::mail::sending::{
@@ -99,7 +100,8 @@ pub(super) async fn send(
             exit_code = CliExitCode::WaitEnded;
         }
     }
-    Ok(CliOutput { exit: exit_code, ..report_broadcast(&broadcast_address, &members, &outcomes)? })
+    let report = report_broadcast(context, &link, &broadcast_address, &members, &outcomes).await?;
+    Ok(CliOutput { exit: exit_code, ..report })
 }
 
 const RECIPIENTS_REMEDY: &str = "see `messaging group list` and `messaging agents`.";
@@ -133,7 +135,9 @@ async fn send_one(
 }
 
 /// Builds the report of a broadcast. Errors: `no_recipients` if every member refused.
-fn report_broadcast(
+async fn report_broadcast(
+    context: &CliContext,
+    link: &DaemonLink<'_>,
     to: &Broadcast,
     members: &[SessionAddress],
     outcomes: &[Result<SendResult, Code>],
@@ -144,7 +148,10 @@ fn report_broadcast(
     for (member, outcome) in members.iter().zip(outcomes) {
         let name = format!("me/{}", member.session());
         let line = match outcome {
-            Ok(result) => report_send(result, &name, CliExitCode::Done, false),
+            Ok(result) => {
+                let caveats = DeliveryCaveats::fetch(context, link, result).await;
+                report_send(result, &name, CliExitCode::Done, caveats)
+            }
             Err(code) => CliOutput::new(
                 json!({"to": member, "code": code}),
                 format!("not sent to {name}: {code}\n"),

@@ -1,4 +1,4 @@
-//! Reports a message's delivery status, and when the receiving agent will see it.
+//! Reports a message's delivery status, and advises if the agent will not see it.
 //! Spec: §8.2 "expect"
 
 use messaging_actions::wording::count_with_noun;
@@ -14,6 +14,7 @@ use messaging_ipc::params::Nothing;
 use messaging_ipc::shapes::{Expect, SendResult, Waiting};
 use messaging_runtime::clock;
 
+use super::forecast::DeliveryCaveats;
 use crate::context::DaemonLink;
 use crate::exit::CliExitCode;
 use crate::mail::waiting;
@@ -125,13 +126,12 @@ pub(crate) async fn recipient_advice(link: &DaemonLink<'_>, result: &SendResult)
     ))
 }
 
-/// Builds the report of a send. `to` is the recipient's display name, and `asks_first` means that
-/// their approval may be needed.
+/// Builds the report of a send. `to` is the recipient's display name.
 pub(crate) fn report_send(
     result: &SendResult,
     to: &str,
     exit: CliExitCode,
-    asks_first: bool,
+    caveats: DeliveryCaveats,
 ) -> CliOutput {
     let mut text = format!("{} {to}", stage_phrase(result.stage));
     // Mail that is waiting for the key directory also has a code, but it is not refused. It is
@@ -142,19 +142,7 @@ pub(crate) fn report_send(
     } else if result.code.is_some() {
         text += " (queued until the key directory supplies the recipient's keys)";
     } else if exit == CliExitCode::Done && is_still_to_be_seen(result.stage) {
-        let approval_hint = asks_first.then_some("may need the recipient's approval");
-        // Omit the "when next prompted" hint if approval may be needed, because an approval wakes
-        // an idle agent.
-        let expected_delivery =
-            result.expect.filter(|expect| !asks_first || *expect != Expect::NextPrompt);
-        let hints: Vec<&str> = expected_delivery
-            .map(expected_delivery_hint)
-            .into_iter()
-            .chain(approval_hint)
-            .collect();
-        if !hints.is_empty() {
-            text += &format!(" ({})", hints.join("; "));
-        }
+        text.extend(caveats.describe(result).map(|hints| format!(" ({hints})")));
     }
     if let Some(task) = result.task_id {
         text += &format!("\ntask {task}");
@@ -192,7 +180,7 @@ pub(super) async fn report_review(
     }
 
     let to = link.fetch_display_names(&result.to).await.with_person_name(&result.to);
-    let report = report_send(result, &to, exit, false);
+    let report = report_send(result, &to, exit, DeliveryCaveats::default());
     Some(if is_discarded {
         let text = format!("not sent to {to}: your person discarded it\n");
         CliOutput { text, ..report }.with_note(waiting::DISCARD_REMEDY)
@@ -218,17 +206,6 @@ const fn stage_phrase(stage: Stage) -> &'static str {
         Stage::Replied => "answered by",
         Stage::Rejected => "rejected by",
         Stage::Expired => "expired, unconfirmed by",
-    }
-}
-
-const fn expected_delivery_hint(expect: Expect) -> &'static str {
-    match expect {
-        Expect::Offline => "waits, because a device is offline",
-        Expect::Kept => "will see it when the agent is started",
-        Expect::Wake => "will be woken",
-        Expect::OnRead => "will see it when it checks its inbox",
-        Expect::NextTurn => "will see it at its next turn",
-        Expect::NextPrompt => "will see it when next prompted, or now if it asked for it",
     }
 }
 

@@ -90,11 +90,6 @@ pub(crate) fn end_turn(
     };
     let hook = HookHandler { harness, place, options: &HookOptions::default(), event };
     let daemon = super::connect(place, Instant::now() + CALLS);
-    if daemon.is_none() && hook.event.is_late {
-        // The turn stays unfinished, so that the caller tries again.
-        return;
-    }
-
     let wait = StopHookWait { until: Instant::now(), since: Some(since) };
     let print = &mut |_: &Value| false;
     let next_step =

@@ -156,6 +156,11 @@ impl HookHandler<'_> {
             Some(HookNextStep::Done)
         });
 
+        if event.is_late && daemon_outcome.is_none() {
+            // The turn stays unfinished, so that the caller tries again.
+            return None;
+        }
+
         locked_state.shown.peers.retain(|_, turn| turn.is_unfinished());
         if locked_state.shown != previous_state
             && locked_state.save().ok_or_log("save the hook's state").is_none()

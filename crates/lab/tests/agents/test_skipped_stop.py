@@ -62,3 +62,19 @@ def test_mail_that_arrives_during_the_turn_waits_for_its_answer(lab):
     assert "Lunch is at one." in turn.new and "a reminder" in turn.new
     turn.say("As I said.")
     assert until(lambda: "All 3 tests pass." in json.dumps(lab.bob.cli("task", "show", task)))
+
+
+def test_an_answer_that_comes_while_the_daemon_is_stopped_is_sent_later(lab):
+    agent, window = open_without_stop_hook(lab.bob)
+    task = lab.bob.cli("send", "--task", "me/mcp", "Run the tests.")["taskId"]
+    turn = agent.model.next()
+    lab.bob.cli("send", "me/mcp", "Lunch is at one.")
+    lab.bob.cli("daemon", "stop")
+    turn.say("All 3 tests pass.")
+    assert window.shows("All 3 tests pass.") and agent.model.maybe(12) is None, window.screen
+
+    lab.bob.cli("daemon", "start")
+    reminder = agent.model.next()
+    assert "a reminder" in reminder.new
+    reminder.say("As I said.")
+    assert until(lambda: "All 3 tests pass." in json.dumps(lab.bob.cli("task", "show", task)))

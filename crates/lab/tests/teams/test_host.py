@@ -64,6 +64,8 @@ def test_another_key_at_the_address_is_refused_although_an_authority_trusts_it(l
     assert until(lambda: "host_stopped" in failing(ann))
     assert "stopped hosting" in ann.run("status").stdout
     assert "network" not in ann.run("doctor").stdout
+    for to in ("ben", "ben/cli@" + ben.cli("status")["status"]["identity"]["label"]):
+        assert until(lambda to=to: "(queued until the relay is reachable" in ann.run("send", to, "hello").stdout)
     assert ann.cli("team", "host", "--yes")["relay"] == hosted["relay"]
     assert "stopped hosting" not in ann.run("status").stdout
     ann.cli("team", "host", "--stop", "--yes")

@@ -1,5 +1,7 @@
 """What a newcomer types in a real shell, where we expected something else."""
 
+import json
+
 import pytest
 
 from support.desk import Desk
@@ -52,8 +54,8 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     _, bob = team
     server = add_device(lab, "bob", "server")
 
-    def send(address, command="send"):
-        line = f"set -m; messaging {command} {address} hello; echo ENDED $?; read line"
+    def send(address, command="send", text="hello"):
+        line = f"set -m; messaging {command} {address} {text}; echo ENDED $?; read line"
         return " ".join(in_terminal(bob, line).split())
 
     assert until(lambda: '"me@server"' in send("me@sevrer"))
@@ -74,7 +76,12 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
         assert advice in shown and "ENDED 0" not in shown, shown
     assert '"me@server"' in send("server", "ask") and bob.run("sent").stdout == ""
     assert "or me/web@server." in bob.run("task", "list", "--with", "me/web@sevrer").stderr
-    assert "No device" not in bob.run("task", "list", "--with", "me/web@server").stderr
+    assert "No confirmed device" not in bob.run("task", "list", "--with", "me/web@server").stderr
+    assert '"me@server"' in bob.run("task", "list", "--with", "server").stderr
+    assert 'mean "me/web@server"?' in bob.run("wait", "me/web@sevrer").stderr
+    for command, offers_person in [("send", True), ("log", True), ("wait", False), ("stop", False)]:
+        shown = send("alice@server", command, "hello" * (command == "send"))
+        assert "alice/AGENT" in shown and ("alice for the colleague" in shown) == offers_person, shown
 
     for meant in ["me@server", "web@server", f"alice/cli@{label}"]:
         assert "ENDED 0" in send(meant)
@@ -82,6 +89,20 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     server.cli("daemon", "stop")
     shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")
     assert "pending: no answer from\nweb@server yet" in shown, shown
+
+
+@pytest.mark.both_realms
+def test_the_tasks_with_an_agent_are_found_by_each_name_that_sends_to_it(lab, team):
+    _, bob = team
+    server = add_device(lab, "bob", "server")
+    server.cli("inbox", "--as", "web")
+    assert until(lambda: "web@server" in bob.run("contact").stdout)
+    for names in [("web", "me/web", "web@server"), ("shop", "me/shop"), ("alice/cli",)]:
+        task = until(lambda names=names: bob.run("task", "send", names[0], "Test it.", "--json").stdout)
+        for name in names:
+            listed = bob.cli("task", "list", "--with", name)["tasks"]
+            assert [one["id"] for one in listed] == [json.loads(task)["taskId"]], name
+    assert "add its label" in bob.run("task", "list", "--with", "alice/gone").stderr
 
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):

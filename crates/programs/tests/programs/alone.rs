@@ -55,6 +55,10 @@ fn usage_errors_are_status_2_in_both_forms() {
         ("inbox --al", "there is no option `--al`"),
         ("send", "<TO> is missing"),
         ("send bob/* hello", "invalid address \"bob/*\""),
+        (
+            "ask an-agent-whose-name-is-a-good-deal-longer-than-any-name-may-ever-be hi",
+            "address of 67 characters",
+        ),
         ("send bob hello --wait", "--wait needs an agent"),
         ("send bob/api -f /nonexistent/file", "cannot read /nonexistent/file"),
         ("read nonsense", "invalid value for [ID]"),

@@ -11,7 +11,7 @@ use messaging_ipc::methods::activity::Attention;
 use messaging_testkit::programs::CommandOutput;
 use serde_json::{Value, json};
 
-use crate::asking::{device, health, notices, status};
+use crate::asking::{MACHINE, ULID, device, health, notices, status};
 use crate::run::{OutputExt as _, clean, messaging, on, ran};
 
 /// Returns the first check with this ID.
@@ -316,8 +316,20 @@ fn hook_program_of_another_version_is_reported_and_not_set_up() {
 }
 
 #[test]
-fn status_warns_of_a_hook_program_that_is_set_up_and_does_not_run() {
-    let daemon = FakeDaemon::start(|method, _| match method {
+fn status_and_send_warn_of_a_hook_program_that_is_set_up_and_does_not_run() {
+    let agent = |name: &str, client: &str| {
+        json!({"address": format!("alice/{name}@desk"), "person": "alice", "device": MACHINE, "label": "desk",
+            "agent": name, "client": client, "state": "idle", "tier": "push", "since": 1, "online": true,
+            "self": true, "features": []})
+    };
+    let daemon = FakeDaemon::start(move |method, params| match method {
+        "session.register" => Step::Result(
+            json!({"key": params["key"], "name": "cli", "takenOver": false, "unread": 0}),
+        ),
+        "msg.send" => Step::Result(json!({"results": [{"to": params["to"], "envelopeId": ULID,
+            "messageId": ULID, "contextId": ULID, "stage": "delivered", "expect": "wake"}]})),
+        "contacts.list" => Step::Result(json!({"conversations": [], "reach": [],
+            "entries": [agent("web", "claude-code"), agent("api", "codex")]})),
         "daemon.status" => Step::Result(status(false)),
         "daemon.health" => Step::Result(health()),
         "device.status" => Step::Result(device()),
@@ -331,12 +343,19 @@ fn status_warns_of_a_hook_program_that_is_set_up_and_does_not_run() {
         command.args(["-c", script]).arg(messaging()).current_dir(&bin);
         assert!(command.status().unwrap().success(), "{script}");
     };
-    let warns = || {
+    let run = |args: &[&str]| {
         let mut command = clean(&bin.join("messaging"));
         command.env("HOME", user.0.path()).env("PATH", &bin);
-        let ran = ran(command.arg("--home").arg(daemon.home()).arg("status"));
-        assert!(ran.stdout.contains("Daemon"), "{ran:?}");
-        ran.stdout.contains("their program is missing or damaged")
+        let ran = ran(command.arg("--home").arg(daemon.home()).args(args));
+        assert!(!ran.stdout.is_empty(), "{ran:?}");
+        ran.stdout
+    };
+    let warns = || {
+        let warns = run(&["status"]).contains("their program is missing or damaged");
+        let sent = run(&["send", "alice/web@desk", "hello"]);
+        assert!(sent.contains(if warns { "damaged" } else { "will be woken" }), "{sent}");
+        assert!(run(&["send", "alice/api@desk", "hello"]).contains("will be woken"));
+        warns
     };
     shell("rm messaging && { ln $0 . || cp $0 .; }");
     assert!(!warns(), "no set-up names the program");

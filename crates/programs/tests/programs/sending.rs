@@ -169,7 +169,7 @@ fn newcomer() -> FakeDaemon {
 fn first_send_says_it_may_need_approval() {
     let daemon = newcomer();
     let first = with(&daemon, &["send", "bob/api", "hello"]).stdout;
-    let seen = "accepted to bob/api@laptop (will see it at its next turn";
+    let seen = "accepted to bob/api@laptop (queued until the relay is reachable";
     assert_eq!(first, format!("{seen}; may need the recipient's approval)\n"));
     let answer = with(&daemon, &["send", "bob/api", "hello", "--reply", ULID]).stdout;
     assert_eq!(answer, format!("{seen})\n"));

@@ -1,7 +1,5 @@
 """What a newcomer types in a real shell, where we expected something else."""
 
-import json
-
 import pytest
 
 from support.desk import Desk
@@ -89,20 +87,6 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     server.cli("daemon", "stop")
     shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")
     assert "pending: no answer from\nweb@server yet" in shown, shown
-
-
-@pytest.mark.both_realms
-def test_the_tasks_with_an_agent_are_found_by_each_name_that_sends_to_it(lab, team):
-    _, bob = team
-    server = add_device(lab, "bob", "server")
-    server.cli("inbox", "--as", "web")
-    assert until(lambda: "web@server" in bob.run("contact").stdout)
-    for names in [("web", "me/web", "web@server"), ("shop", "me/shop"), ("alice/cli",)]:
-        task = until(lambda names=names: bob.run("task", "send", names[0], "Test it.", "--json").stdout)
-        for name in names:
-            listed = bob.cli("task", "list", "--with", name)["tasks"]
-            assert [one["id"] for one in listed] == [json.loads(task)["taskId"]], name
-    assert "add its label" in bob.run("task", "list", "--with", "alice/gone").stderr
 
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):

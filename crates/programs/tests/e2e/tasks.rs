@@ -262,3 +262,25 @@ fn tasks_are_followed_through_a_restart_of_the_daemon_until_ctrl_c() {
     following.until("a change after it", is(&new, "TASK_STATE_WORKING"));
     assert_eq!(following.interrupt(), Some(130));
 }
+
+#[test]
+fn the_tasks_with_an_agent_are_found_by_each_name_that_sends_to_it() {
+    let (fixture, alice, desk) = E2eFixture::alice_and_bob();
+    let phone = fixture.bobs_phone(&alice, &desk);
+    let _agents = [
+        phone.agent_known_to(&desk, "bob/web@phone"),
+        alice.agent_known_to(&desk, "alice/api@laptop"),
+        desk.agent("shop"),
+    ];
+
+    for names in [&["web", "me/web", "web@phone"][..], &["shop", "me/shop"], &["alice/api"]] {
+        let task = desk.json(&["task", "send", names[0], "Test it."])["taskId"].clone();
+        for name in names {
+            let listed = desk.json(&["task", "list", "--with", name]);
+            let ids: Vec<_> =
+                listed["tasks"].as_array().unwrap().iter().map(|one| &one["id"]).collect();
+            assert_eq!(ids, [&task], "{name}");
+        }
+    }
+    assert!(desk.run(&["task", "list", "--with", "alice/gone"]).stderr.contains("add its label"));
+}

@@ -7,15 +7,17 @@ mod target;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
-use messaging_core::ids::PersonId;
+use messaging_core::ids::{PersonId, SessionAddress};
 use messaging_ipc::scalars::Target;
 
 use crate::agents::workers::caller::WorkerApiClient;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::help::complete;
-use crate::input::address::labels::suggest_label;
+use crate::input::address::labels::{describe_unknown_label, suggest_label};
 use crate::input::item::MailboxItemRef;
+use crate::mail::mailbox;
+use crate::terminal::render::safe_line;
 use target::CommandTarget;
 
 /// Show what an agent or a worker did, a task, or a chat
@@ -101,7 +103,18 @@ impl LogArgs {
             CommandTarget::Agent { address, is_local: true } => {
                 format!("agents read {} --messages", address.session)
             }
-            CommandTarget::Agent { address, .. } => format!("agents read cli {address}"),
+            CommandTarget::Agent { address, .. } => {
+                // A conversation belongs to an agent's name on every device, so any label would find it.
+                if let Ok(full) = SessionAddress::parse(&address.to_string())
+                    && let Some(advice) =
+                        describe_unknown_label(&worker_client.link, &full, &name).await
+                {
+                    let message = format!("nothing is called \"{}\"", safe_line(&name));
+                    return Err(CliError::new(Code::NotFound, message)
+                        .with_remedy(format!("check the label. {advice}")));
+                }
+                format!("agents read cli {address}")
+            }
             CommandTarget::Chat(with) => format!("chat {with}"),
         };
         Ok(if self.follow { (line + " --follow", None) } else { (line, person) })
@@ -168,7 +181,11 @@ async fn expand_job(
     let job = match named_target {
         CommandTarget::Agent { address, .. } => {
             match target::only_job(&worker_client, verb, Some(&address)).await {
-                Err(fault) if fault.code == Code::NotFound => {
+                // A person's mailbox has no tasks on any device.
+                Err(fault)
+                    if fault.code == Code::NotFound
+                        && address.session.as_str() != mailbox::DEFAULT =>
+                {
                     return Err(suggest_label(&worker_client.link, fault, &address).await);
                 }
                 job => job?,

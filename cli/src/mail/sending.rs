@@ -295,6 +295,13 @@ impl MessageArgs {
             send_report.note = recipient_advice(&link, &result).await;
         }
         if send_report.note.is_none()
+            && send_report.exit == CliExitCode::WaitEnded
+            && !context.globals.json
+        {
+            let note = "The time to wait is up. Next: `messaging sent` shows how far the message has come.";
+            send_report.note = Some(note.to_owned());
+        }
+        if send_report.note.is_none()
             && expects_nothing
             && context.is_typed_command()
             && outcome::is_model(&link, &result.to).await

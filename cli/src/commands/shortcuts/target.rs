@@ -108,7 +108,10 @@ impl CommandTarget {
         if is_local && (caller.get(name.clone()).await.is_ok() || is_worktree_name().await) {
             return Ok(Self::Worker(address.session));
         }
-        Ok(Self::Agent { address, is_local })
+        let is_elsewhere = !is_local
+            || (address.label.is_none()
+                && !address::own::namesakes_elsewhere(link, &address).await?.is_empty());
+        Ok(Self::Agent { address, is_local: !is_elsewhere })
     }
 }
 

@@ -22,6 +22,7 @@ use crate::error::CliError;
 use crate::help::complete;
 use crate::input::address::CliRecipient;
 use crate::input::address::labels::{describe_unknown_label, suggest_own_device};
+use crate::input::address::own::namesakes_elsewhere;
 use crate::mail::mailbox::CliMailbox;
 use crate::terminal::render::task::authors::TaskTextFencer;
 use crate::terminal::render::{CliOutput, OutputTable, TableCell, format_past_time, safe_line};
@@ -247,10 +248,8 @@ async fn resolve_peer_address(
         return Ok(full);
     }
 
-    let mut namesakes = link.call::<call::ContactsList>(&Nothing {}).await?.entries;
-    namesakes.retain(|entry| entry.person == address.person && entry.agent == address.session);
+    let namesakes = namesakes_elsewhere(&link, &address).await?;
     let is_elsewhere = !namesakes.is_empty()
-        && namesakes.iter().all(|entry| entry.own.is_none())
         && !WorkerRunRecord::exists(&context.socket_location()?, &address.session);
     let identity = link.call::<call::DaemonStatus>(&Nothing {}).await?.identity;
     match (identity, namesakes.as_slice()) {

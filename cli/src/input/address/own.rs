@@ -84,6 +84,10 @@ impl CliRecipient {
             async { check_known(&link, Some(&person.clone().resolve(&link).await?)).await };
         match known_person_check.await {
             Err(fault) if matches!(fault.code, Code::NotFound | Code::InvalidRequest) => agent,
+            // `shop@server` also looks like an email address, but this device knows nobody who has it.
+            Err(fault) if matches!(fault.code, Code::DirectoryUnavailable | Code::RateLimited) => {
+                agent
+            }
             _ => Err(ambiguous_error()),
         }
     }
@@ -97,6 +101,19 @@ pub(crate) async fn is_local(link: &DaemonLink<'_>, address: &Address) -> bool {
     };
     address.person == own_identity.person
         && address.label.as_ref().is_none_or(|label| *label == own_identity.label)
+}
+
+/// Lists the agents that an address without a label may mean, unless one of them is on this device.
+pub(crate) async fn namesakes_elsewhere(
+    link: &DaemonLink<'_>,
+    address: &Address,
+) -> Result<Vec<DirectoryEntry>, CliError> {
+    let mut namesakes = link.call::<call::ContactsList>(&Nothing {}).await?.entries;
+    namesakes.retain(|entry| entry.person == address.person && entry.agent == address.session);
+    if namesakes.iter().any(|entry| entry.own.is_some()) {
+        namesakes.clear();
+    }
+    Ok(namesakes)
 }
 
 /// Finds the agent with a short name. One on this device comes first.

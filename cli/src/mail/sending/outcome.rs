@@ -141,7 +141,9 @@ pub(crate) fn report_send(
         text += &format!(": {code}");
     } else if result.code.is_some() {
         text += " (queued until the key directory supplies the recipient's keys)";
-    } else if exit == CliExitCode::Done && is_still_to_be_seen(result.stage) {
+    } else if (exit == CliExitCode::Done || caveats.has_local_fault())
+        && is_still_to_be_seen(result.stage)
+    {
         text.extend(caveats.describe(result).map(|hints| format!(" ({hints})")));
     }
     if let Some(task) = result.task_id {

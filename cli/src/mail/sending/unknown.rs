@@ -32,7 +32,9 @@ pub(super) async fn suggest_agents(
     if fault.reason() == Some(Reason::AgentsUnknown) {
         let advice = match link.describe_silent_host().await {
             Some(words) => format!("try again later, because {words}"),
-            None => "it is reconnecting, so try again".to_owned(),
+            None => {
+                "try again when `messaging status` shows that the relay is connected".to_owned()
+            }
         };
         return fault.with_remedy(format!(
             "{advice}. To queue the message instead, name the device, as in bob/shop@desk."

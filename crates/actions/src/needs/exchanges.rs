@@ -200,7 +200,7 @@ impl DeviceOverview {
                     let person = spelling::format_author(self, peer);
                     let note = match exchange.state {
                         ExchangeState::Unsent => " (sending)",
-                        ExchangeState::InTransit => " (not delivered yet)",
+                        ExchangeState::InTransit => " (waiting for their device)",
                         _ => "",
                     };
                     format!("{person}{note}: {}", question::summarise(question.as_untrusted()))
@@ -345,7 +345,7 @@ fn describe_move(state: ExchangeState, person: &str) -> Option<String> {
     Some(match state {
         ExchangeState::WithAsker => return None,
         ExchangeState::Unsent => "your device is sending it".to_owned(),
-        ExchangeState::InTransit => format!("{person}'s device has yet to get it"),
+        ExchangeState::InTransit => format!("waiting for {person}'s device"),
         ExchangeState::NeedsApproval => format!("{person} has to answer or allow it"),
         // The other device does not say whether the request or its answer waits for a further approval.
         ExchangeState::NotWoken => format!("the agent has not picked it up, and may need {person}"),

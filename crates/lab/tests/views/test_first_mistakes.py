@@ -77,16 +77,35 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     assert "No confirmed device" not in bob.run("task", "list", "--with", "me/web@server").stderr
     assert '"me@server"' in bob.run("task", "list", "--with", "server").stderr
     assert 'mean "me/web@server"?' in bob.run("wait", "me/web@sevrer").stderr
+    assert "did you mean" not in bob.run("wait", "me@sevrer").stderr
+    assert "me@server" in bob.run("log", "me@sevrer").stderr
     for command, offers_person in [("send", True), ("log", True), ("wait", False), ("stop", False)]:
         shown = send("alice@server", command, "hello" * (command == "send"))
         assert "alice/AGENT" in shown and ("alice for the colleague" in shown) == offers_person, shown
 
     for meant in ["me@server", "web@server", f"alice/cli@{label}"]:
         assert "ENDED 0" in send(meant)
+    for name in ["web", "me/web", "web@server"]:
+        assert "hello" in bob.run("log", name).stdout, name
 
     server.cli("daemon", "stop")
     shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")
     assert "pending: no answer from\nweb@server yet" in shown, shown
+
+
+@pytest.mark.both_realms
+def test_your_other_device_keeps_its_names_while_the_relay_is_down(lab):
+    bob, server = lab.bob, add_device(lab, "bob", "server")
+    server.cli("inbox", "--as", "web")
+    assert until(lambda: "web@server" in bob.run("contact").stdout)
+    lab.relay.kill()
+    assert until(lambda: bob.cli("status")["status"]["relay"]["state"] != "connected")
+
+    for name in ["web@server", "me/web@server", "me@server"]:
+        sent = bob.run("send", name, "hello")
+        assert "(queued until the relay is reachable)" in sent.stdout, sent.stderr
+    waited = bob.run("send", "web@server", "hello", "--wait", "--timeout", "1")
+    assert waited.returncode == 8 and "relay" in waited.stdout and "time to wait is up" in waited.stderr
 
 
 def test_a_script_is_told_the_address_and_sends_nothing(team):

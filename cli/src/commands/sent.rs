@@ -147,7 +147,7 @@ fn sent_row(
     [
         TableCell::id(item.id).styled(style),
         TableCell::new(names.format_address(&item.to)).styled(style),
-        TableCell::new(decision.map_or(stage, str::to_owned)).styled(style),
+        TableCell::name(decision.map_or(stage, str::to_owned)).styled(style),
         TableCell::new(format_past_time(&context.screen, item.at)).styled(style),
         text.styled(style),
     ]

@@ -183,8 +183,14 @@ pub(super) async fn only_job(
     };
     let action = if verb == "wait" { "wait for" } else { verb };
     let not_found_message = match agent {
-        Some(agent) => {
-            format!("there is nothing to {action}, because {} has no task from you", agent.session)
+        Some(agent) if agent.session.as_str() == crate::mail::mailbox::DEFAULT => {
+            format!(
+                "there is nothing to {action}, because that is a person's terminal, which takes no tasks"
+            )
+        }
+        Some(Address { session, label, .. }) => {
+            let label = label.as_ref().map(|label| format!("@{label}")).unwrap_or_default();
+            format!("there is nothing to {action}, because {session}{label} has no task from you")
         }
         None => "you have started no worker or task".to_owned(),
     };

@@ -41,14 +41,16 @@ pub(crate) async fn describe_unknown_label(
     address: &SessionAddress,
     typed: &str,
 ) -> Option<String> {
-    let labels = confirmed_labels(link, &PersonId::parse(address.person()).ok()?).await;
+    let person = PersonId::parse(address.person()).ok()?;
+    let labels = confirmed_labels(link, &person).await;
+    let whose = if own_person(link).await.ok()? == person { "yours" } else { "theirs" };
     let names = || labels.iter().map(Label::as_str);
     let (agent, _) = typed.rsplit_once('@')?;
     (!labels.is_empty() && names().all(|label| label != address.label())).then(|| {
         let choices: Vec<_> =
             names().take(MAX_SUGGESTED_DEVICES).map(|label| format!("{agent}@{label}")).collect();
         format!(
-            "No confirmed device has the label {}. Try {}.",
+            "No confirmed device of {whose} has the label {}. Try {}.",
             address.label(),
             choices.join(" or ")
         )

@@ -37,7 +37,7 @@ pub(super) async fn suggest_agents(
             }
         };
         return fault.with_remedy(format!(
-            "{advice}. To queue the message instead, name the device, as in bob/shop@desk."
+            "{advice}. To queue the message instead, name the device, as PERSON/AGENT@LABEL."
         ));
     }
     if fault.reason() == Some(Reason::AskNotGranted) {

@@ -77,7 +77,7 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     assert "No confirmed device" not in bob.run("task", "list", "--with", "me/web@server").stderr
     assert '"me@server"' in bob.run("task", "list", "--with", "server").stderr
     assert 'mean "me/web@server"?' in bob.run("wait", "me/web@sevrer").stderr
-    assert "did you mean" not in bob.run("wait", "me@sevrer").stderr
+    assert "takes no tasks" in bob.run("wait", "me@sevrer").stderr
     assert "me@server" in bob.run("log", "me@sevrer").stderr
     for command, offers_person in [("send", True), ("log", True), ("wait", False), ("stop", False)]:
         shown = send("alice@server", command, "hello" * (command == "send"))
@@ -87,6 +87,10 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
         assert "ENDED 0" in send(meant)
     for name in ["web", "me/web", "web@server"]:
         assert "hello" in bob.run("log", name).stdout, name
+
+    bob.run("send", "me/an-agent-that-never-ran@server", "A text that is too long for its column. " * 3, "--wait")
+    shown = in_terminal(bob, "set -m; stty cols 80; messaging sent; echo ENDED; read line")
+    assert "rejected: unknown_session" in shown, shown
 
     server.cli("daemon", "stop")
     shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")

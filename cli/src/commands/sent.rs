@@ -110,6 +110,11 @@ impl SentArgs {
             .map(|(delay, waits)| waiting::describe_delay(&context.screen, waits, *delay));
         let mut notes: Vec<_> = reasons.into_iter().collect();
         if context.prints_for_person() {
+            // A narrow table has no room for the code.
+            if page.items.iter().any(|item| item.stage == Stage::Rejected) {
+                notes
+                    .push("To see why a message was rejected, run `messaging read ID`.".to_owned());
+            }
             notes.push(
                 "For your answers and those of your agents, run `messaging log PERSON`.".to_owned(),
             );
@@ -147,7 +152,7 @@ fn sent_row(
     [
         TableCell::id(item.id).styled(style),
         TableCell::new(names.format_address(&item.to)).styled(style),
-        TableCell::name(decision.map_or(stage, str::to_owned)).styled(style),
+        TableCell::new(decision.map_or(stage, str::to_owned)).styled(style),
         TableCell::new(format_past_time(&context.screen, item.at)).styled(style),
         text.styled(style),
     ]

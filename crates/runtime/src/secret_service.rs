@@ -7,7 +7,8 @@ use std::process::{Command, Stdio};
 
 /// The program that reads and writes items. A fixed path keeps the keys from any program on `PATH`.
 pub const SECRET_TOOL: &str = "/usr/bin/secret-tool";
-const DBUS_SEND: &str = "/usr/bin/dbus-send";
+/// Sends `Introspect` before each call. GNOME Keyring can crash if a connection's first message reads a property, as with `dbus-send`.
+const GDBUS: &str = "/usr/bin/gdbus";
 const SERVICE: &str = "/org/freedesktop/secrets";
 /// The start of an encrypted GNOME keyring's file.
 const ENCRYPTED_HEADER: &[u8] = b"GnomeKeyring";
@@ -41,11 +42,11 @@ impl DefaultCollection {
 
         let get_locked_args = [
             "org.freedesktop.DBus.Properties.Get",
-            "string:org.freedesktop.Secret.Collection",
-            "string:Locked",
+            "'org.freedesktop.Secret.Collection'",
+            "'Locked'",
         ];
         match call_dbus(&default_collection, &get_locked_args) {
-            Some(answer) if answer.ends_with("false") => Self::Unlocked,
+            Some(answer) if answer == "(<false>,)" => Self::Unlocked,
             Some(_) => Self::Locked,
             None => Self::Unreachable,
         }
@@ -84,7 +85,9 @@ fn keyring_name(collection: &str) -> Option<String> {
 }
 
 fn read_alias(name: &str) -> Option<String> {
-    call_dbus(SERVICE, &["org.freedesktop.Secret.Service.ReadAlias", &format!("string:{name}")])
+    let answer =
+        call_dbus(SERVICE, &["org.freedesktop.Secret.Service.ReadAlias", &format!("'{name}'")])?;
+    Some(answer.strip_prefix("(objectpath '")?.strip_suffix("',)")?.to_owned())
 }
 
 /// Returns the address of the user's session bus. Without one, D-Bus would start a new, empty bus.
@@ -103,14 +106,16 @@ pub fn bus_address() -> Option<String> {
 }
 
 fn call_dbus(object: &str, method: &[&str]) -> Option<String> {
-    let mut command = Command::new(DBUS_SEND);
+    let mut command = Command::new(GDBUS);
     command.env("DBUS_SESSION_BUS_ADDRESS", bus_address()?).stdin(Stdio::null());
     command.args([
+        "call",
         "--session",
-        "--print-reply=literal",
-        "--reply-timeout=3000",
+        "--timeout=3",
         "--dest=org.freedesktop.secrets",
+        "--object-path",
         object,
+        "--method",
     ]);
     let answer = command.args(method).output().ok().filter(|answer| answer.status.success())?;
     Some(String::from_utf8_lossy(&answer.stdout).trim().to_owned())

@@ -138,7 +138,7 @@ impl KeychainError {
                 "keep the keys in identity.json; to bring messaging's folder from a Mac, first run there: messaging identity migrate --to file"
             }
             Self::NoService => {
-                "install secret-tool and dbus-send, and log in to a desktop with a keyring; to move messaging's folder, first run where it was: messaging identity migrate --to file"
+                "install secret-tool and gdbus, and log in to a desktop with a keyring; to move messaging's folder, first run where it was: messaging identity migrate --to file"
             }
             Self::NotLasting => {
                 "make a keyring with a password the default, for example in Passwords and Keys"

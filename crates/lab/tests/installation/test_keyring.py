@@ -3,6 +3,7 @@
 import json
 import shutil
 import subprocess
+from itertools import takewhile
 
 import pytest
 
@@ -51,6 +52,25 @@ def identity(person):
 
 def migrate(person, *flags):
     return person.run("identity", "migrate", "--to", *flags)
+
+
+def test_no_connection_begins_by_reading_a_property_which_can_crash_the_keyring(lab):
+    bob = lab.bob
+    keyring = Keyring(bob)
+    bob.cli("daemon", "stop", "--yes")
+    watch = ["dbus-monitor", "--profile", "destination=org.freedesktop.secrets"]
+    monitor = subprocess.Popen(watch, env=bob.env, stdout=subprocess.PIPE, text=True)
+    assert any("NameLost" in line for line in monitor.stdout), "the monitor has started"
+
+    assert migrate(bob, "keychain").returncode == 0
+    bob.cli("daemon", "start")
+    keyring.call("Lock", f"array:objpath:{COLLECTIONS}/login")
+    calls = {}
+    for line in takewhile(lambda line: not line.endswith("\tLock\n"), monitor.stdout):
+        fields = line.split()
+        calls.setdefault(fields[3], []).append(fields[-1])
+    assert any("Get" in members for members in calls.values())
+    assert all(members[0] != "Get" for members in calls.values()), calls
 
 
 def test_keys_move_to_the_keyring_and_back_and_a_locked_one_makes_no_new_keys(lab):

@@ -1,5 +1,7 @@
 """What a newcomer types in a real shell, where we expected something else."""
 
+import json
+
 import pytest
 
 from support.desk import Desk
@@ -88,9 +90,9 @@ def test_a_wrong_label_leads_to_an_address_that_works(lab, team):
     for name in ["web", "me/web", "web@server"]:
         assert "hello" in bob.run("log", name).stdout, name
 
-    bob.run("send", "me/an-agent-that-never-ran@server", "A text that is too long for its column. " * 3, "--wait")
-    shown = in_terminal(bob, "set -m; stty cols 80; messaging sent; echo ENDED; read line")
-    assert "rejected: unknown_session" in shown, shown
+    rejected = json.loads(bob.run("send", "me/gone@server", "hello", "--wait", "--json").stdout)["envelopeId"]
+    assert "`messaging read ID`" in in_terminal(bob, "set -m; messaging sent; echo ENDED; read line")
+    assert "unknown_session" in bob.run("read", rejected).stdout
 
     server.cli("daemon", "stop")
     shown = in_terminal(bob, "set -m; stty cols 30; messaging ask web@server hello --wait 1s; echo ENDED; read line")

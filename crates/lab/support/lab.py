@@ -30,6 +30,9 @@ def isolate():
     if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET):
         raise OSError(ctypes.get_errno(), "cannot create a network namespace; start the tests with ./run")
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+    if "LAB_OPENCODE_VERSION" in os.environ:
+        # Keeps the fixed port of OpenCode 2's server free. The kernel would otherwise give it to any socket.
+        pathlib.Path("/proc/sys/net/ipv4/ip_local_reserved_ports").write_text("49374")
 
 
 def descendants(pid):

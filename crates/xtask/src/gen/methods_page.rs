@@ -23,7 +23,7 @@ strict: unknown members are refused. `messaging api METHOD PARAMS` calls any met
 An example session (`>` marks the client's lines):
 
 ```text
-  {\"jsonrpc\":\"2.0\",\"method\":\"hello\",\"params\":{\"daemon\":\"messagingd\",\"pid\":4925,\"protocol\":1,\"version\":\"0.8.0\"}}
+  {\"jsonrpc\":\"2.0\",\"method\":\"hello\",\"params\":{\"daemon\":\"messagingd\",\"pid\":4925,\"protocol\":1,\"version\":\"0.9.0\"}}
 > {\"jsonrpc\":\"2.0\",\"id\":1,\"method\":\"session.register\",\"params\":{\"key\":\"<22 or more random characters>\",\"agent\":\"myapp\"}}
   {\"jsonrpc\":\"2.0\",\"id\":1,\"result\":{\"key\":\"...\",\"name\":\"myapp\",\"takenOver\":false,\"unread\":0}}
 > {\"jsonrpc\":\"2.0\",\"id\":2,\"method\":\"contacts.list\",\"params\":{}}

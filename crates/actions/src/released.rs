@@ -1,16 +1,20 @@
-//! Opens the files in a home that released versions wrote: shares, providers, sessions' facts, unsent answers and the rendezvous token.
+//! Opens the files in a home that released versions wrote: shares, teams, handoffs, providers, sessions' facts, unsent answers and the rendezvous token.
 
 use std::fs;
 use std::path::Path;
 
 use messaging_client::Place;
+use messaging_core::file::{FileCipher, Layout, StoredFile};
 use messaging_harness::provider::window::WindowProvider;
 use messaging_harness::session_facts::{SessionFact, SessionFacts};
+use messaging_harness::teams::TeamTable;
 use messaging_harness::unsent_answer::UnsentAnswer;
+use messaging_ipc::shapes::Part;
 use messaging_runtime::files;
 use messaging_runtime::hosting::RendezvousToken;
 use serde_json::{Value, json};
 
+use crate::handoff::HandoffManifest;
 use crate::shares_file::SharesFile;
 
 const RECORDINGS: &str =
@@ -25,6 +29,38 @@ fn shares_file_of_version_c68df36a_opens_intact() {
     let file = SharesFile::read(home.path()).unwrap();
     assert_eq!(file.shares.len(), 2);
     assert_has_members(&json!(file), &serde_json::from_slice(&bytes).unwrap());
+}
+
+#[test]
+fn table_of_teams_of_version_4edf6576_opens_intact() {
+    let bytes = fs::read(format!("{RECORDINGS}/4edf6576/teams/home/teams.json")).unwrap();
+    let home = tempfile::tempdir().unwrap();
+    files::write_new(&home.path().join("teams.json"), &bytes).unwrap();
+
+    let table = TeamTable::read(home.path()).unwrap().unwrap();
+    assert_eq!(
+        json!({"teams": Vec::from_iter(table.rows())}),
+        serde_json::from_slice::<Value>(&bytes).unwrap()
+    );
+    assert_eq!(table.rows().count(), 3);
+}
+
+#[test]
+fn handoff_files_of_version_4edf6576_open_intact() {
+    let recording = Path::new(RECORDINGS).join("4edf6576/handoff");
+    let parts: Vec<Part> =
+        serde_json::from_slice(&fs::read(recording.join("files.json")).unwrap()).unwrap();
+    let [manifest, bundle] = [0, 1].map(|index| {
+        let file = StoredFile::of_part(parts[index].members()).unwrap();
+        let mut bytes = fs::read(recording.join(format!("chat-files/{}.kept", file.id))).unwrap();
+        FileCipher::new(file.id, &file.key, Layout(file.size)).open(0, &mut bytes).unwrap();
+        bytes
+    });
+
+    let read: HandoffManifest = serde_json::from_slice(&manifest).unwrap();
+    assert_has_members(&json!(read), &serde_json::from_slice(&manifest).unwrap());
+    assert_eq!(read.last_words(), Some("Rounding is not the cause. I suspect the fee."));
+    assert!(String::from_utf8_lossy(&bundle).contains(&format!("\n-{}", read.root_commit)));
 }
 
 #[test]

@@ -11,7 +11,7 @@ from support.lab import BIN, CHECKOUT
 
 CURRENT = re.findall(r'(?m)^version = "(.+)"', (CHECKOUT / "Cargo.toml").read_text())[0]
 LATER = "".join("9" if character.isdigit() else character for character in CURRENT)
-RELEASED, RELEASED_COMMIT = "0.7.0", "8e39a492"
+RELEASED, RELEASED_COMMIT = "0.8.0", "4edf6576"
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "messaging-harness-lab"
 RELEASED_PROGRAM = CACHE / f"messaging-{RELEASED}"
 

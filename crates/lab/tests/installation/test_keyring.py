@@ -9,41 +9,10 @@ import pytest
 
 from support.agents import install, key_of
 from support.harnesses import Codex
-from support.lab import Window, until
+from support.keyring import Keyring
+from support.lab import CHECKOUT, Person, Window, until
 
 COLLECTIONS = "/org/freedesktop/secrets/collection"
-
-
-class Keyring:
-    """A session bus with an unlocked login keyring, in a person's environment."""
-
-    def __init__(self, person):
-        self.person, self.daemon = person, None
-        socket = f"{person.env['XDG_RUNTIME_DIR']}/bus"
-        bus = ["dbus-daemon", "--session", "--print-address", f"--address=unix:path={socket}"]
-        subprocess.Popen(bus, env=person.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL).stdout.readline()
-        self.log_in()
-
-    def log_in(self):
-        if self.daemon:
-            self.daemon.terminate()
-            self.daemon.wait()
-        command = ["gnome-keyring-daemon", "--foreground", "--unlock", "--components=secrets"]
-        self.daemon = subprocess.Popen(command, env=self.person.env, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
-        self.daemon.stdin.write(b"password")
-        self.daemon.stdin.close()
-        names = ["--dest=org.freedesktop.DBus", "/", "org.freedesktop.DBus.ListNames"]
-        assert until(lambda: "org.freedesktop.secrets" in self.run("dbus-send", "--print-reply", *names))
-
-    def run(self, *command):
-        return subprocess.run(command, env=self.person.env, capture_output=True, text=True, check=False).stdout
-
-    def call(self, method, *arguments):
-        service = ["--dest=org.freedesktop.secrets", "/org/freedesktop/secrets"]
-        assert self.run("dbus-send", "--print-reply", *service, f"org.freedesktop.Secret.Service.{method}", *arguments)
-
-    def count(self):
-        return self.run("secret-tool", "search", "--all", "service", "messaging").count("label =")
 
 
 def identity(person):
@@ -52,6 +21,25 @@ def identity(person):
 
 def migrate(person, *flags):
     return person.run("identity", "migrate", "--to", *flags)
+
+
+def test_an_item_of_version_4edf6576_still_opens_its_home(lab):
+    recording = CHECKOUT / "crates/daemon-engine/src/tests/released/4edf6576/keyring"
+    item = json.loads((recording / "item.json").read_text())
+    owner = Person(lab, "owner")
+    Keyring(owner)
+    owner.cli("daemon", "stop", "--yes")
+    home = owner.home / ".messaging"
+    for file in home.glob("messaging.db*"):
+        file.unlink()
+    for name in ("config.json", "identity.json", "messaging.db"):
+        shutil.copyfile(recording / name, home / name)
+        (home / name).chmod(0o600)
+    store = ["secret-tool", "store", "--label=messaging", *item["attributes"]]
+    subprocess.run(store, input=item["secret"], env=owner.env, text=True, check=True)
+
+    owner.cli("daemon", "start")
+    assert owner.fingerprint() == item["fingerprint"] and owner.mail("me/cli", "The keys work.")
 
 
 def test_no_connection_begins_by_reading_a_property_which_can_crash_the_keyring(lab):

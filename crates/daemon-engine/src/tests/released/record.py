@@ -25,11 +25,15 @@ from multiprocessing.managers import BaseManager
 from typing import Any
 
 from support.desk import Desk
+from support.handoffs import clone_for, hand_over, wait_for_handoff, work_on_refunds
 from support.harnesses import ClaudeCode
+from support.keyring import Keyring
 from support.lab import BIN, DirectoryLab, Lab, Person, Terminal, listens, until
 from support.mcp_host import McpHost
 from support.servers import Postgres, Relay, get, node_modules, relay_command
 from support.tau import TOKEN
+from support.teams import in_folder, join_globex
+from support.why import PersonsTerminal
 from support.window_requests import choose, requests
 
 # The engines' tests expect the relay here.
@@ -207,7 +211,9 @@ def team(lab: Lab, out: pathlib.Path) -> None:
 
     # That file stayed in the spool, because Bob had no second device yet.
     laptop = person(lab, "laptop")
-    laptop.cli("team", "join", "--label=laptop", stdin=alice.cli("team", "invite", "bob")["ticket"])
+    ticket = alice.cli("team", "invite", "bob", "--yes")["ticket"]
+    laptop.cli("team", "join", "--label=laptop", "--confirm", bob.fingerprint(), stdin=ticket)
+    assert until(lambda: bob.run("device", "confirm", laptop.fingerprint(), "--yes").returncode == 0)
     assert until(lambda: bob.run("device", "approver", "add", "laptop", "--yes").returncode == 0)
     add_offer(bob, "--from=me@laptop", "--cwd=/")
     bob.cli("config", "set", "web.pushLocal", "true")
@@ -628,6 +634,61 @@ def unsent(lab: Lab, out: pathlib.Path) -> None:
     write(out / "answers.json", {"request": request["id"], "text": "Port 8080."})
 
 
+def holding(lab: Lab, out: pathlib.Path) -> None:
+    """A question that an agent wrote to Alice, which waits for Bob. It needs 4edf6576 or later."""
+    Lab._begin(lab)
+    bob = lab.bob
+    bob.cli("grant", "set", "alice", "--send=review", "--yes")
+    _process, agent = open_agent(bob, "api")
+    agent.tool("send", to="alice/cli", text="This waits for Bob.", ask=True)
+    assert len(requests(bob)) == 1, requests(bob)
+    save_home(bob, [("request.list", {}), ("grant.list", {})], out)
+
+
+def teams(lab: Lab, out: pathlib.Path) -> None:
+    """Alice's table with two teams, and her first home, whose agent `work` is listed. It needs 4edf6576 or later."""
+    Lab._begin(lab)
+    alice = lab.alice
+    join_globex(lab)
+    alice.cli("teams", "assign", "none", in_folder(alice, "private").work)
+    _process, _agent = open_agent(alice, "work")
+    assert lab.bob.knows("alice/work")
+    copy_from_home(alice, "teams.json", out)
+    write(out / "folder.json", str(alice.work))
+    save_home(alice, [("team.list", {})], out)
+
+
+def handoff(lab: Lab, out: pathlib.Path) -> None:
+    """A handoff with a conversation and code, which waits for Bob. It needs 4edf6576 or later."""
+    Lab._begin(lab)
+    alice, bob = lab.alice, lab.bob
+    clone_for(alice, bob)
+    work_on_refunds(alice, ClaudeCode)
+    hand_over(PersonsTerminal(alice), "messaging handoff bob 'Refunds still fail.'")
+    need = wait_for_handoff(bob)
+    assert until(lambda: len(list(home(bob).glob("chat-files/*.kept"))) == 2)
+
+    files = connect(home(bob) / "run/admin.sock")("request.get", id=need["id"])["files"]
+    write(out / "files.json", files)
+    save_home(bob, [("request.get", {"id": need["id"]}), ("agents.attention", {})], out)
+    shutil.copytree(home(bob) / "chat-files", out / "chat-files")
+
+
+def keyring(lab: Lab, out: pathlib.Path) -> None:
+    """A home whose keys are in GNOME Keyring, and that item. It needs 4edf6576 or later."""
+    bob = person(lab, "bob")
+    create_team(bob)
+    secrets = Keyring(bob)
+    stop(bob)
+    bob.cli("identity", "migrate", "--to", "keychain", "--yes")
+    attributes = ["service", "messaging", "account", json.loads((home(bob) / "identity.json").read_text())["account"]]
+    bob.cli("daemon", "start")
+    item = {"attributes": attributes, "secret": secrets.run("secret-tool", "lookup", *attributes)}
+    write(out / "item.json", item | {"fingerprint": bob.fingerprint()})
+    save_home(bob, [], out)
+    (out / "answers.jsonl").unlink()
+
+
 def answers(lab: Lab, out: pathlib.Path) -> None:
     """Bob's record of an author, a question that he has answered, and one that waits. It needs 99c3fbd2 or later."""
     Lab._begin(lab)
@@ -885,7 +946,7 @@ def scp_rules(lab: Lab, out: pathlib.Path) -> None:
 
 if __name__ == "__main__":
     parts = [team, device, host, chats, snapshot, route, worktree, review, guard, exposure, approvals, shares]
-    parts += [permissions, held, people, unsent]
+    parts += [permissions, held, people, unsent, holding, teams, handoff, keyring]
     parts += [answers, facts, token, audit, audit_gaps, directory, tau, scp, scp_rules]
     for part in parts:
         if part.__name__ in sys.argv[2:] or not sys.argv[2:]:

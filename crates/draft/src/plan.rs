@@ -13,7 +13,7 @@ use messaging_ipc::methods::held::DraftBasis;
 use messaging_share::{DraftSources, RunnerSettings, ShareError, ShareHarness, SharedFiles};
 use messaging_transcripts::{
     ChangeStory, FoundConversation, MatchBasis, PassageSize, SettingsFolder, TranscriptCatalog,
-    uncommitted_patch, write_for_model,
+    uncommitted_patch, without_files, write_for_model,
 };
 use messaging_worktree::git::path_without_checkouts;
 use messaging_worktree::repository::Repository;
@@ -215,9 +215,12 @@ impl DraftPlan {
         let checkout = Repository::containing(&files.repository).map_err(ShareError::from)?;
         // A partial clone may lack a diff, and the conversations are still worth a draft.
         let uncommitted = uncommitted_patch(&checkout, &files.paths).unwrap_or_default();
+        let is_denied = self.job.settings.denied_files()?.matcher();
+        let uncommitted = without_files(&uncommitted, &is_denied);
         let commit = story.change.as_ref().and_then(|change| {
             let commit = change.commit.as_ref()?;
-            let patch = change.patch(&story.repository).unwrap_or_default();
+            let patch =
+                without_files(&change.patch(&story.repository).unwrap_or_default(), &is_denied);
             Some(format!("{} {}\n\n{patch}", commit.id, commit.subject))
         });
 

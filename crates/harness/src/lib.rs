@@ -31,6 +31,7 @@ pub mod hook_state;
 pub mod input;
 pub mod note;
 pub mod provider;
+pub mod read_rules;
 pub mod save;
 pub mod session_facts;
 pub mod session_file;

@@ -55,9 +55,15 @@ impl UserSettingsDirs {
 
     /// Returns the locations that a harness started by this process would use.
     pub fn of_this_process() -> Self {
-        let path =
-            |name| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-        let user_home = std::env::home_dir().unwrap_or_default();
+        Self::of_user(std::env::home_dir().unwrap_or_default(), |name| std::env::var_os(name))
+    }
+
+    /// Returns the locations that a harness with this home folder and these variables would use.
+    pub fn of_user(
+        user_home: PathBuf,
+        variable: impl Fn(&str) -> Option<std::ffi::OsString>,
+    ) -> Self {
+        let path = |name| variable(name).filter(|value| !value.is_empty()).map(PathBuf::from);
         Self {
             config: path("XDG_CONFIG_HOME").unwrap_or_else(|| user_home.join(".config")),
             moved: Self::variables().filter_map(|name| Some((name, path(name)?))).collect(),

@@ -28,10 +28,10 @@ pub fn answer(
     scratch: &Path,
     is_stopped: Arc<AtomicBool>,
 ) -> Result<String, ShareError> {
-    let commit = settings.files.resolve(&settings.search_path())?;
+    let commit = settings.resolve()?;
     if commit.list_files()?.is_empty() {
         return Err(ShareError::Invalid(format!(
-            "The shared paths have no file at {:?}.",
+            "The shared paths have no file at {:?}, or your deny rules cover them all.",
             settings.files.git_ref
         )));
     }

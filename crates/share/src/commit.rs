@@ -11,7 +11,7 @@ use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::encoding::{self, FileEncoding};
-use crate::{ShareError, prefilter, redact};
+use crate::{DeniedFiles, ShareError, prefilter, redact};
 
 /// The size above which a file is listed, but neither read nor searched.
 const MAX_FILE_BYTES: usize = 10_000_000;
@@ -25,6 +25,8 @@ pub(crate) struct SharedCommit {
     /// The further files of a draft, by path.
     #[serde(default)]
     pub(crate) sources: BTreeMap<String, String>,
+    /// The files that count as absent.
+    pub(crate) denied: DeniedFiles,
 }
 
 /// A regular file of the commit.
@@ -81,7 +83,11 @@ impl SharedCommit {
     fn list_tree(&self, flags: &str) -> Result<Vec<CommittedFile>, ShareError> {
         let mut args = vec!["ls-tree", flags, "--full-tree", &self.id, "--"];
         args.extend(self.paths.iter().map(String::as_str));
-        Ok(self.repository.run(&args)?.split('\0').filter_map(CommittedFile::parse).collect())
+        let is_denied = self.denied.matcher();
+        let entries = self.repository.run(&args)?;
+        let is_shared =
+            |entry: &&str| entry.split_once('\t').is_some_and(|(_, path)| !is_denied(path));
+        Ok(entries.split('\0').filter(is_shared).filter_map(CommittedFile::parse).collect())
     }
 
     /// Asks only for the sizes of downloaded files, because git 2.39 fails at a missing one.

@@ -42,7 +42,7 @@ pub fn draft(
     scratch: &Path,
     is_stopped: Arc<AtomicBool>,
 ) -> Result<String, ShareError> {
-    let mut commit = settings.files.resolve(&settings.search_path())?;
+    let mut commit = settings.resolve()?;
     let dialogues = (1..).map(|number| format!("conversation-{number}.txt")).zip(sources.dialogues);
     let diff = sources.commit.map(|text| ("commit.diff".to_owned(), text));
     let log = ("log.txt".to_owned(), recent_log(&commit.repository)?);

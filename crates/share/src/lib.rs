@@ -14,6 +14,7 @@ mod claude_code;
 mod codex;
 mod commit;
 mod credentials;
+mod denied;
 mod draft;
 mod dsn;
 mod encoding;
@@ -33,6 +34,7 @@ mod tests;
 mod text;
 
 pub use answer::answer;
+pub use denied::DeniedFiles;
 pub use draft::{DraftSources, draft};
 pub use error::ShareError;
 pub use harness::ShareHarness;

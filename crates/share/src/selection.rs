@@ -10,8 +10,8 @@ use messaging_worktree::git::path_without_checkouts;
 use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
-use crate::ShareError;
 use crate::commit::SharedCommit;
+use crate::{DeniedFiles, ShareError};
 
 /// The committed files that a conversation can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,7 +74,7 @@ impl SharedFiles {
         Ok(selection)
     }
 
-    /// Counts the files that a question could read now.
+    /// Counts the selected files, including those that a deny rule hides.
     pub fn count(&self) -> Result<usize, ShareError> {
         Ok(self.resolve(&path_without_checkouts())?.list_files()?.len())
     }
@@ -89,7 +89,14 @@ impl SharedFiles {
         }
 
         let id = repository.resolve(&self.git_ref)?;
-        Ok(SharedCommit { repository, id, paths: self.paths.clone(), sources: BTreeMap::new() })
+        let paths = self.paths.clone();
+        Ok(SharedCommit {
+            repository,
+            id,
+            paths,
+            sources: BTreeMap::new(),
+            denied: DeniedFiles::default(),
+        })
     }
 }
 

@@ -8,12 +8,14 @@ use std::path::{Path, PathBuf};
 
 use messaging_core::input;
 use messaging_harness::provider::{ProviderError, ProviderRoute, SettingsReader};
+use messaging_harness::settings::UserSettingsDirs;
 use messaging_worktree::repository;
 use serde::{Deserialize, Serialize};
 
+use crate::commit::SharedCommit;
 use crate::credentials::RequestField;
 use crate::environment::{self, NETWORK, Variables};
-use crate::{ShareError, ShareHarness, SharedFiles, claude_code, codex, redact};
+use crate::{DeniedFiles, ShareError, ShareHarness, SharedFiles, claude_code, codex, redact};
 
 /// The variables whose values never appear in an answer or an error.
 const SECRET_VARIABLES: &[&str] =
@@ -33,6 +35,9 @@ pub struct RunnerSettings {
     pub model: Option<String>,
     pub(crate) program: PathBuf,
     pub(crate) system_variables: Variables,
+    /// The variables that move the owner's settings, whose deny rules each run reads again.
+    #[serde(default, skip_serializing_if = "Variables::is_empty")]
+    pub(crate) settings_variables: Variables,
     pub(crate) provider: ProviderSettings,
 }
 
@@ -102,6 +107,10 @@ impl RunnerSettings {
             model: model.or(owner_model),
             program,
             system_variables,
+            settings_variables: environment::select(
+                environment,
+                &Vec::from_iter(UserSettingsDirs::variables()),
+            ),
             provider,
         };
         match key.and_then(|_| settings.second_credential()) {
@@ -153,6 +162,31 @@ impl RunnerSettings {
             ShareHarness::Codex => codex::provider::request_fields(&self.provider),
         };
         fields.into_iter().filter(RequestField::is_credential)
+    }
+
+    /// Returns the files that the owner's deny rules hide now.
+    ///
+    /// Errors: the repository cannot be read.
+    pub fn denied_files(&self) -> Result<DeniedFiles, ShareError> {
+        self.resolve().map(|commit| commit.denied)
+    }
+
+    /// Returns the commit that a run can read, without the denied files.
+    pub(crate) fn resolve(&self) -> Result<SharedCommit, ShareError> {
+        let commit = self.files.resolve(&self.search_path())?;
+        let user = self.system_variables.get(environment::HOME).map(PathBuf::from);
+        let places = UserSettingsDirs::of_user(user.unwrap_or_default(), |name| {
+            self.settings_variables.get(name).map(OsString::from)
+        });
+        let tree =
+            commit.repository.run(&["ls-tree", "-rz", "--name-only", "--full-tree", &commit.id])?;
+        // A shared subfolder may have settings that git does not track.
+        let own: Vec<_> = commit.paths.iter().map(|path| format!("{path}/.claude/")).collect();
+        let paths = tree.split('\0').chain(own.iter().map(String::as_str));
+        Ok(SharedCommit {
+            denied: DeniedFiles::read(&places, &self.files.repository, paths),
+            ..commit
+        })
     }
 
     pub(crate) fn search_path(&self) -> OsString {

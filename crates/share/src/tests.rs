@@ -1,6 +1,7 @@
 //! Tests with real git. `crates/lab/tests/questions/test_share.py` runs the real harnesses.
 
 mod answer;
+mod denied;
 mod provider;
 mod selection;
 mod server;

@@ -114,14 +114,19 @@ pub fn uncommitted_patch(repository: &Repository, paths: &[String]) -> Result<St
     let patch = repository.read_start(command, MAX_TEXT_BYTES)?;
 
     // The checkout has a file in the clear that a filter such as git-crypt would encrypt.
-    let is_filtered = |file: &str| {
-        FileDiff::parse_all(file).iter().any(|file| clean_filter(repository, &file.path).is_some())
+    Ok(without_files(&patch, |path| clean_filter(repository, path).is_some()))
+}
+
+/// Returns a patch without the changes of some files. A renamed file is left out under either name.
+pub fn without_files(patch: &str, is_left_out: impl Fn(&str) -> bool) -> String {
+    let is_kept = |text: &&str| {
+        let files = FileDiff::parse_all(text);
+        !files.iter().any(|file| is_left_out(&file.path) || is_left_out(&file.old_path))
     };
     let mut starts: Vec<_> = patch.match_indices("\ndiff --git ").map(|(at, _)| at + 1).collect();
     starts.insert(0, 0);
     starts.push(patch.len());
-    let files = starts.windows(2).map(|range| &patch[range[0]..range[1]]);
-    Ok(files.filter(|file| !is_filtered(file)).collect())
+    starts.windows(2).map(|range| &patch[range[0]..range[1]]).filter(is_kept).collect()
 }
 
 /// The files that a commit changed.

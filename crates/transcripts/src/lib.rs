@@ -48,7 +48,7 @@ pub use author::CommitAuthor;
 pub use catalog::{SavedConversation, SettingsFolder, TranscriptCatalog};
 pub use change::{ChangedLine, ChangedLines, CodeChange};
 pub use commit::CommitSummary;
-pub use contents::uncommitted_patch;
+pub use contents::{uncommitted_patch, without_files};
 pub use dialogue::{
     Dialogue, DialogueEntry, EntryKind, PassageSize, PassageWords, write_for_model,
 };

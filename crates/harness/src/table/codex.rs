@@ -5,7 +5,7 @@ mod app_server;
 mod events;
 pub(crate) mod inspect;
 pub mod provider;
-mod sandbox;
+pub(crate) mod sandbox;
 pub(crate) mod waiter;
 
 use std::path::PathBuf;

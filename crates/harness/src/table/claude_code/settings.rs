@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::{ROW, settings_folder, state_file};
 use crate::input::HookEvent;
+use crate::read_rules::ReadDenial;
 use crate::settings::UserSettingsDirs;
 use crate::setup::SettingsBackup;
 use crate::setup::{get, read_or_empty, with_drop_ins};
@@ -76,6 +77,36 @@ pub(crate) fn is_approved_by_setup(tool: &str, cwd: &Path, home: &Path) -> bool 
     }) && !files
         .iter()
         .any(|file| has_rule(file, "ask") || has_rule(file, "deny") || has_own_hook_for_mcp(file))
+}
+
+/// Lists the `Read` rules that deny files to a window in `project`. A rule's exceptions are ignored, which only denies more.
+pub(crate) fn read_denials(places: &UserSettingsDirs, project: &Path) -> Vec<ReadDenial> {
+    let mut denials = Vec::new();
+    for file in settings_paths(places, project) {
+        let rules = get(&read_or_empty(&file), &["permissions", "deny"]);
+        for rule in rules.as_array().into_iter().flatten().filter_map(Value::as_str).map(str::trim)
+        {
+            let pattern = match rule {
+                "*" | "Read" => Some("**"),
+                _ => rule.strip_prefix("Read(").and_then(|rest| rest.strip_suffix(')')),
+            };
+            let Some(pattern) = pattern.map(str::trim) else { continue };
+            denials.extend(match pattern.strip_prefix('/') {
+                Some(absolute) if absolute.starts_with('/') => {
+                    ReadDenial::outside_project(places, absolute)
+                }
+                Some(in_project) => Some(ReadDenial::new(project, in_project)),
+                // It starts in the window's folder, which may be anywhere in the project.
+                None => ReadDenial::outside_project(places, pattern).or_else(|| {
+                    Some(ReadDenial::new(
+                        project,
+                        &format!("**/{}", pattern.trim_start_matches("./")),
+                    ))
+                }),
+            });
+        }
+    }
+    denials
 }
 
 /// Whether the settings of a folder, or of its repository, choose auto mode.

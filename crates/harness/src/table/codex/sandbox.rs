@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use toml_edit::{DocumentMut, InlineTable, Item, Value};
 
+use crate::read_rules::ReadDenial;
 use crate::settings::UserSettingsDirs;
 use crate::table::WorkerLaunchContext;
 use messaging_worktree::git::GitRunner;
@@ -83,6 +84,45 @@ pub(super) fn arguments(run: &mut WorkerLaunchContext<'_>) -> Vec<String> {
 pub(super) fn is_off(run: &WorkerLaunchContext<'_>) -> bool {
     CodexConfigLayers::read(run.places, run.cwd, &run.extra).base_sandbox_mode(run.edits)
         == CodexSandboxMode::Off
+}
+
+/// Lists what any permission profile, or an administrator, denies to a window in `project`.
+pub(crate) fn read_denials(places: &UserSettingsDirs, project: &Path) -> Vec<ReadDenial> {
+    let denial_of = |pattern: &str| match pattern.strip_prefix(":workspace_roots") {
+        Some(rest) => Some(ReadDenial::new(project, rest)),
+        None => ReadDenial::outside_project(places, pattern),
+    };
+    let is_deny = |access: &Item| matches!(access.as_str(), Some("deny" | "none"));
+    let files = [
+        PathBuf::from("/etc/codex/config.toml"),
+        super::settings_folder(places).join("config.toml"),
+        project.join(".codex/config.toml"),
+    ];
+
+    let mut denials = Vec::new();
+    for layer in files.iter().filter_map(|path| parse(path)) {
+        let profiles = layer.get("permissions").and_then(Item::as_table_like);
+        let tables = profiles.iter().flat_map(|profiles| profiles.iter());
+        let tables = tables.filter_map(|(_, profile)| profile.get("filesystem")?.as_table_like());
+        for (path, access) in tables.flat_map(|table| table.iter()) {
+            let below = access.as_table_like().into_iter().flat_map(|table| table.iter());
+            let below = below.filter(|(_, access)| is_deny(access));
+            denials
+                .extend(below.filter_map(|(pattern, _)| denial_of(&format!("{path}/{pattern}"))));
+            denials.extend(denial_of(path).filter(|_| is_deny(access)));
+        }
+    }
+    // In a profile, the workspace's own entry wins over one for a folder above it.
+    denials.retain(|denial| {
+        let folder = denial.folder.join(&denial.pattern);
+        folder == project || !project.starts_with(folder)
+    });
+
+    let required = Vec::from_iter(parse(Path::new("/etc/codex/requirements.toml")));
+    let required = get(&required, &["permissions", "filesystem", "deny_read"]);
+    let required = required.and_then(Item::as_array).into_iter().flatten();
+    denials.extend(required.filter_map(|pattern| denial_of(pattern.as_str()?)));
+    denials
 }
 
 /// The layers of Codex's configuration. A later one wins.

@@ -522,10 +522,11 @@ pub(crate) fn may_be_known(view: &StoreReader<'_>, id: &Ulid) -> Result<bool, St
     Ok(view.row(sql, params![id.as_str()], |_| Ok(()))?.is_some())
 }
 
-/// Whether the session answered an item, or finished the task that the item requests.
+/// Whether the session answered an item, or finished the task that the item requests. The daemon's own notice, for example
+/// that a turn has failed, is no answer.
 pub(crate) fn was_answered(view: &StoreReader<'_>, item: &InboxRow) -> Result<bool, StoreError> {
     let row = view.row(
-        "SELECT 1 FROM sent WHERE session_id = ?1 AND reply_to = ?2
+        "SELECT 1 FROM sent WHERE session_id = ?1 AND reply_to = ?2 AND NOT automatic
          UNION ALL SELECT 1 FROM tasks WHERE id = ?3 AND role = 'executor' AND request_id = ?2
            AND state IN ('TASK_STATE_COMPLETED', 'TASK_STATE_REJECTED')",
         params![item.session.0, item.id.as_str(), item.task_id.as_ref().map(Ulid::as_str)],

@@ -122,3 +122,39 @@ fn revoking_an_approval_discards_the_held_answer_and_refuses_another() {
     assert!(fixture.as_agent("msg.send", super::secret_mail(reply)).is_err());
     assert!(!fixture.alice_has_secret());
 }
+
+#[test]
+fn the_notice_of_a_failed_turn_is_no_answer() {
+    let after_failure = || {
+        let mut fixture = ConsentFixture::holding();
+        fixture
+            .as_bob("grant.send.set", json!({"subject": {"person": "alice"}, "open": true}))
+            .unwrap();
+        fixture.start_conversation("first");
+        let question = fixture.alice_asks(json!({}));
+        fixture.allow(&question).unwrap();
+        fixture.as_agent("item.read", json!({"id": question})).unwrap();
+        fixture.as_agent("news.settle", json!({"sent": true})).unwrap();
+        fixture.as_agent("news.endTurn", json!({"error": "Your credit is too low."})).unwrap();
+        assert_eq!(fixture.engines.count(1, "SELECT count(*) FROM sent WHERE automatic"), 1);
+        (fixture, question)
+    };
+
+    for method in ["request.answer", "request.revoke"] {
+        let (mut fixture, question) = after_failure();
+        let mut params = json!({"id": question});
+        if method == "request.answer" {
+            params["answer"] = "decline".into();
+        }
+        fixture.as_bob(method, params).unwrap();
+        assert!(
+            fixture.as_agent("msg.send", super::secret_mail(json!({"replyTo": question}))).is_err()
+        );
+        assert!(!fixture.alice_has_secret(), "{method}");
+    }
+
+    let (mut fixture, question) = after_failure();
+    fixture.start_conversation("after /clear");
+    assert_eq!(fixture.requests(1)[0]["id"], question);
+    assert!(fixture.as_agent("item.read", json!({"id": question})).is_err());
+}

@@ -204,6 +204,36 @@ def test_a_wake_never_has_another_agent_or_model_than_the_window(lab, agent):
         assert "outside the Plan directory" in refused.new and not (lab.bob.work / "edited.txt").exists(), refused.new
 
 
+@pytest.mark.parametrize("kind", [OpenCode, OPENCODE_2], ids=["1", "2"])
+def test_a_woken_turn_asks_before_an_edit_because_the_window_may_show_plan(lab, kind):
+    agent = kind(lab.bob)
+    agent.setup("--allow", "--wake")
+    window = agent.interactive()
+
+    def write(turn, name):
+        turn.start(agent.write(lab.bob.work / name, "An edit."))
+        return lab.bob.work / name
+
+    window.type("Hello.")
+    agent.model.next(60).say()
+    assert can_wake(lab.bob)
+    window.keys("Tab" if agent.is_version_1() else "BTab")
+    assert window.shows("Plan"), window.screen
+    lab.bob.mail("me/mcp", "Write a file.")
+    woken = write(agent.model.next(), "woken.txt")
+    assert window.shows("Permission required") and not woken.exists(), window.screen
+    window.keys("Enter")
+    agent.model.next().say()
+    assert woken.exists()
+
+    # A prompt tells the plugin what the window shows.
+    assert can_wake(lab.bob)
+    window.keys("Tab" if agent.is_version_1() else "BTab")
+    window.type("Write another.")
+    typed = write(agent.model.next(), "typed.txt")
+    assert until(typed.exists), window.screen
+
+
 def test_version_2_has_tools_delivery_and_wake_and_its_shell_is_an_agents(lab):
     """`.ci/run long` runs every other test of OpenCode with this version too."""
     alice, bob = lab.alice, lab.bob

@@ -39,6 +39,11 @@ const TOOL_CALL = /"tool_calls":\s*\[\s*\{|"type":\s*"(tool_use|function_call)"|
 const HEADLESS = process.argv.slice(2).includes("run")
 /** The tools of `messaging-mcp --workers`, which a guarded turn does not get. */
 const WORKER_TOOLS = ["messaging_spawn", "messaging_workers", "messaging_note"]
+/** Ends the name of an agent that runs woken turns. */
+const WOKEN = " (woken)"
+/** What version 1's Plan refuses by itself, and its other built-in agents, which Tab does not reach. */
+const PLAN_RULES = { edit: "deny", task: { general: "deny" } }
+const NOT_IN_WINDOW = ["general", "explore", "scout", "compaction", "title", "summary"]
 /** The permissions that reach past OpenCode's own rules, and so ask by default. */
 const ASKED = ["messaging_spawn", "messaging_files"]
 /** What a run that was kept going is told when its stop passes after all. */
@@ -111,6 +116,8 @@ async function startVersion1({ client, directory, worktree }) {
       const rules = /** @type {Rules} */ (config.permission ??= {})
       if (OPTIONS.allow && !Object.keys(rules).some((name) => name.startsWith("messaging."))) rules["messaging.*"] = "allow"
       host.guardRules = guardRules(conversations.guardedTools, rules)
+      host.wokenAgents = wokenAgents(/** @type {Record<string, AgentSettings>} */ (config.agent ?? {}), rules)
+      Object.assign(config, { agent: { ...config.agent, ...host.wokenAgents } })
       // OpenCode allows every tool by default. Later rules win, so the user's own still decide.
       Object.assign(config, { permission: { ...Object.fromEntries(ASKED.filter((name) => !(name in rules)).map((name) => [name, "ask"])), ...rules } })
     },
@@ -132,7 +139,7 @@ async function startVersion1({ client, directory, worktree }) {
       const typed = HEADLESS ? unquote(prompt) : prompt
       const conversation = conversations.own(sessionID)
       if (conversation) await conversations.endStopped(conversation)
-      if (conversation) conversation.lastPrompt = { agent: message.agent, model: message.model }
+      if (conversation) conversation.lastPrompt = { agent: message.agent.replace(WOKEN, ""), model: message.model }
       const note = await conversation?.prompted(typed)
       // After `/new`, the window shows another conversation than the one that was woken.
       if (note?.lines && !typed && !HEADLESS) void client.tui.showToast({ body: { message: note.lines, variant: "info" } })
@@ -219,6 +226,8 @@ async function handleVersion1Event(conversations, event) {
 class Version1Host {
   /** @type {PermissionRuleset} */
   guardRules = guardRules([], {})
+  /** @type {Record<string, AgentSettings>} */
+  wokenAgents = {}
   #client
 
   /** @param {PluginInput["client"]} client */
@@ -245,7 +254,9 @@ class Version1Host {
   /** @type {Host["startTurn"]} */
   async startTurn(target, working, note) {
     const submitted = target.nextPrompt()
-    await this.#client.session.promptAsync({ path: { id: target.sessionID }, body: promptOf(working, note), throwOnError: true })
+    const body = promptOf(working, note)
+    if (body.agent + WOKEN in this.wokenAgents) body.agent += WOKEN
+    await this.#client.session.promptAsync({ path: { id: target.sessionID }, body, throwOnError: true })
     await submitted
   }
 
@@ -336,6 +347,7 @@ async function startVersion2(context) {
   await context.permission.hook("evaluate", async (request) => {
     if (request.effect === "allow" && ASKED.includes(request.action) && !(await host.hasRule(request))) request.effect = "ask"
     if (request.effect === "ask" && OPTIONS.allow && request.action.startsWith("messaging.") && !(await host.hasRule(request))) request.effect = "allow"
+    if (request.effect === "allow" && (await conversations.of(request.sessionID)).isWoken && (await host.isLimitedByOtherAgent(request))) request.effect = "ask"
     // OpenCode's question names only the permission.
     if (request.action === "messaging_files" && request.effect === "ask") host.addLine(request.sessionID, JSON.stringify(request.resources))
     // Nobody watches a guarded turn. A worker's keeper sets the variable, which version 2 does not read itself.
@@ -376,6 +388,7 @@ async function addVersion2TurnHooks(context, host, conversations, instructions) 
     if (!conversation) return
     // Only a window lists the agents that a prompt mentions. `opencode run` puts its argument in quotes.
     conversation.isHeadless = !prompt.agents
+    conversation.isWoken = false
     await conversations.endStopped(conversation)
     const note = await conversation.prompted(conversation.isHeadless ? unquote(prompt.text) : prompt.text, { headless: conversation.isHeadless })
     if (note) await host.addNote(sessionID, note, { resume: false })
@@ -537,6 +550,7 @@ class Version2Host {
 
   /** @type {Host["startTurn"]} */
   async startTurn(target, working, note) {
+    target.isWoken = true
     // Such a message does not pass the hook for prompts.
     const news = await target.prompted(note.text)
     const lines = news?.lines ?? note.lines
@@ -582,6 +596,19 @@ class Version2Host {
     const { data: children } = await session.list({ parentID: guard.conversation })
     const kept = children.find((child) => isDeepStrictEqual(guardOf(child), guard) && isDeepStrictEqual(child.permissions, permissions))
     return kept ?? session.create({ parentID: guard.conversation, title, agent, model, metadata: { messaging: guard }, permissions })
+  }
+
+  /**
+   * Whether an agent that the window may show by now would not run a call unasked. See `wokenAgents`.
+   * @param {{ action: string, resources: readonly string[] }} request
+   */
+  async isLimitedByOtherAgent({ action, resources }) {
+    const agents = (await this.#context.agent.list()).data.filter(({ mode, hidden }) => mode !== "subagent" && !hidden)
+    const effects = resources.map((resource) =>
+      agents.map(({ permissions }) => permissions.findLast((rule) => matches(rule.action, action) && matches(rule.resource, resource))?.effect),
+    )
+    // If every agent would ask, the person has allowed the call for good.
+    return effects.some((byAgent) => byAgent.includes("allow") && byAgent.some((effect) => effect !== "allow"))
   }
 
   /** @param {string | undefined} agent */
@@ -903,6 +930,8 @@ class Conversation {
   /** Whether it has no window, and its run exits as soon as it is idle. */
   isHeadless = HEADLESS
   hasPrompt = false
+  /** In version 2, whether its turn began without a prompt of the person's. */
+  isWoken = false
   /** Whether the person has stopped its last turn, which may have left mail unanswered. */
   wasStoppedOverMail = false
   /** Whether it was shown mail since its last turn that ended by itself. */
@@ -1163,6 +1192,8 @@ class Conversation {
 /** @typedef {{ text: string, lines?: string }} Note Text for the model, and lines for the window. */
 /** @typedef {{ conversation: string, peer: string }} Guard */
 /** @typedef {Record<string, string | Record<string, string>>} Rules The `permission` member of OpenCode's configuration. */
+/** @typedef {[name: string, pattern: string, action: string]} Rule */
+/** @typedef {{ name?: string, disable?: boolean, hidden?: boolean, mode?: string, permission?: Rules }} AgentSettings */
 
 /**
  * Returns a prompt of version 1, with a conversation's last agent and model.
@@ -1173,6 +1204,69 @@ class Conversation {
 function promptOf({ lastPrompt }, note, marks) {
   const { agent, model } = lastPrompt ?? {}
   return { agent, model, variant: model?.variant, parts: partsOf(note).map((part) => ({ ...part, ...marks })) }
+}
+
+/**
+ * Returns the hidden agents that run woken turns in version 1.
+ *
+ * Tab changes the window's agent, and OpenCode tells no plugin of that before the next prompt. So a woken turn asks
+ * before it does what any of the other agents may not: with the default ones, before an edit, which Plan would refuse.
+ * @param {Record<string, AgentSettings>} configured
+ * @param {Rules} global
+ */
+function wokenAgents(configured, global) {
+  /** @type {[string, AgentSettings][]} */
+  const all = Object.entries({ build: {}, plan: {}, ...configured })
+  const agents = all.filter(([name, { disable, hidden, mode }]) => !disable && !hidden && mode !== "subagent" && !NOT_IN_WINDOW.includes(name))
+  /** @type {(agent: [string, AgentSettings]) => Rule[]} */
+  const rulesOf = ([name, { permission }]) => [...listRules(name === "plan" ? PLAN_RULES : {}), ...listRules(permission ?? {})]
+
+  /** @type {Record<string, AgentSettings>} */
+  const woken = {}
+  for (const agent of agents) {
+    const own = rulesOf(agent)
+    const others = agents.filter((other) => other !== agent).flatMap(rulesOf)
+    const limits = others.filter((rule) => rule[2] !== "allow" && !own.some((known) => isDeepStrictEqual(known, rule)))
+    if (limits.length === 0) continue
+    // Later rules win, so a question must not take the place of a refusal.
+    const isLimited = (/** @type {string} */ name) => limits.some(([limited]) => matches(limited, name) || matches(name, limited))
+    const refusals = [...listRules(global), ...own].filter(([name, , action]) => action === "deny" && isLimited(name))
+
+    /** @type {Record<string, Record<string, string>>} */
+    const permission = ["build", "plan"].includes(agent[0]) && !("question" in global) ? { question: { "*": "allow" } } : {}
+    for (const [index, [name, pattern, action]] of [...own, ...limits, ...refusals].entries()) {
+      const isQuestion = index >= own.length && index < own.length + limits.length
+      const earlier = Object.entries(permission[name] ?? {}).filter(([known]) => known !== pattern)
+      delete permission[name]
+      // A name has only one place in the order, and its earlier patterns move there with it.
+      const kept = earlier.map(([known, was]) => [known, was === "allow" && index >= own.length ? "ask" : was])
+      permission[name] = Object.fromEntries([...kept, [pattern, isQuestion ? "ask" : action]])
+    }
+    // Some permissions take no patterns.
+    const rules = Object.entries(permission).map(([name, rule]) => [name, Object.keys(rule).join() === "*" ? rule["*"] : rule])
+    woken[agent[0] + WOKEN] = { ...agent[1], name: agent[0] + WOKEN, mode: "primary", hidden: true, permission: Object.fromEntries(rules) }
+  }
+  return woken
+}
+
+/**
+ * @param {Rules} rules
+ * @returns {Rule[]}
+ */
+function listRules(rules) {
+  return Object.entries(rules).flatMap(([name, rule]) =>
+    Object.entries(typeof rule === "string" ? { "*": rule } : rule).map(([pattern, action]) => /** @type {Rule} */ ([name, pattern, action])),
+  )
+}
+
+/**
+ * Matches a pattern of OpenCode's rules, in which a last " *" is optional.
+ * @param {string} pattern
+ * @param {string} text
+ */
+function matches(pattern, text) {
+  const source = pattern.replace(/[.+^${}()|[\]\\]/g, "\\$&").replaceAll("*", ".*").replaceAll("?", ".")
+  return new RegExp(`^${source.replace(/ \.\*$/, "( .*)?")}$`, "s").test(text)
 }
 
 /** @param {string} prompt */

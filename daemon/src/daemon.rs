@@ -152,6 +152,7 @@ impl DaemonInstance {
         let start_params = EngineStartParams {
             host,
             config,
+            teams: crate::teams::of_home(home.root()),
             unknown_keys,
             identity,
             pairing,

@@ -43,6 +43,7 @@ mod reactor;
 mod repair;
 mod shares;
 mod snapshot;
+mod teams;
 mod tls;
 mod upgrade;
 mod wake;

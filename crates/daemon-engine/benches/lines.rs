@@ -151,6 +151,7 @@ fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
         offers: None,
         feature_files: Vec::new(),
         is_running: |_| false,
+        teams: Default::default(),
         pid: 1,
         version: "0.0.0",
     };

@@ -25,6 +25,7 @@
 
 mod agent_list;
 pub(crate) mod chats;
+pub(crate) mod folders;
 pub(crate) mod holding;
 pub(crate) mod incoming;
 pub(crate) mod judge;

@@ -12,6 +12,7 @@ mod notify;
 mod reader;
 mod relay_access;
 mod settings;
+mod teams;
 #[cfg(test)]
 mod tests;
 mod wake_commands;
@@ -28,6 +29,7 @@ use crate::events::{ConfigKey, DaemonLogLevel};
 use crate::identity::KeychainChoice;
 use reader::ConfigReader;
 
+pub use self::teams::{ComputerTeams, TeamTableView};
 pub use file::{ConfigFileError, parse};
 pub use judge::MailJudgeConfig;
 pub use notify::NotifyConfig;

@@ -27,6 +27,7 @@ use crate::clients::collisions::CollisionWarnings;
 use crate::clients::ipc::{self, IpcConnections};
 use crate::clients::sessions::kept;
 use crate::clients::turns::RecentAgentTurns;
+use crate::config::ComputerTeams;
 use crate::config::DaemonConfig;
 use crate::config::RelayAccess;
 use crate::events::LogEvent;
@@ -72,6 +73,7 @@ pub struct DaemonEngine {
     pub(crate) facts: DaemonProcessInfo,
     pub(crate) supervisor: Option<SupervisingHostState>,
     pub(crate) config: DaemonConfig,
+    pub(crate) teams: ComputerTeams,
     pub(crate) home: HomeIdentity,
     pub(crate) realm: RealmState,
     pub(crate) link: RelayLink,
@@ -133,6 +135,7 @@ impl DaemonEngine {
             realm: &self.realm,
             machine: self.home.machine.as_ref(),
             config: &self.config,
+            teams: &self.teams,
             view,
             now,
         }
@@ -194,6 +197,7 @@ impl DaemonEngine {
                 is_running: boot.is_running,
             },
             config: boot.config,
+            teams: boot.teams,
             home: HomeIdentity {
                 own_keys: boot.identity.as_ref().map(PrivateKeyScanner::of).unwrap_or_default(),
                 keys: boot.identity,

@@ -25,6 +25,7 @@ mod directory;
 mod dispatch;
 mod events;
 mod files;
+mod folders;
 mod grant;
 mod group;
 mod held;

@@ -39,6 +39,7 @@ mod tests;
 mod transport;
 mod turn;
 
+pub use crate::config::{ComputerTeams, TeamTableView};
 pub use agents::wake;
 pub use engine::{DaemonEngine, DaemonInputOrigin, EngineStartError, EngineStartParams};
 pub use people::notices::TURNED_OFF;

@@ -4,6 +4,7 @@
 
 pub(crate) mod feature_files;
 pub(crate) mod lifecycle;
+mod listed_folders;
 pub(crate) mod restore;
 pub(crate) mod snapshot;
 pub(crate) mod status;

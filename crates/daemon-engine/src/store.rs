@@ -70,6 +70,7 @@ pub(crate) mod stalled;
 pub(crate) mod suggestions;
 pub(crate) mod sweep;
 pub(crate) mod tasks;
+pub(crate) mod team_folders;
 pub(crate) mod tombstones;
 mod trigrams;
 pub(crate) mod unconfirmed;

@@ -49,6 +49,7 @@ use crate::session_file::LoadedSessionFile;
 use crate::table::WakeMethod;
 use crate::table::codex;
 use crate::teams::DaemonLocation;
+use crate::teams::conversation_start;
 use crate::turn::AgentTurnState;
 use crate::window_line;
 
@@ -257,6 +258,18 @@ impl HookHandler<'_> {
         let mut session_file = find();
         if let Some(file) = &mut session_file {
             self.record_facts(file);
+            if self.event.names_conversation
+                && matches!(self.event.kind, HookEventKind::Start { .. } | HookEventKind::Prompt(_))
+            {
+                // This needs no daemon, so it also covers a folder of no team.
+                let HookEvent { conversation, transcript, .. } = &self.event;
+                conversation_start::record(
+                    self.place,
+                    conversation,
+                    transcript.as_deref(),
+                    file.record.cwd.as_deref(),
+                );
+            }
             self.follow_folder_move(file);
             if let Some(is_script) = self.event.is_script {
                 file.set_script(is_script);

@@ -56,7 +56,7 @@ mod copilot;
 mod cursor;
 mod gemini;
 mod inbox;
-mod json_lines;
+pub(crate) mod json_lines;
 pub(crate) mod opencode;
 mod pi;
 mod qwen;

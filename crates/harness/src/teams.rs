@@ -4,6 +4,7 @@
 //! Each team has a home and a daemon of its own. The first home holds the table, and the further homes in `teams/N`.
 //! The folders of no team have a home too, in which no daemon ever runs, so that their agents can be told from others.
 
+pub mod conversation_start;
 mod folders;
 pub mod news;
 mod running;
@@ -20,7 +21,8 @@ use messaging_runtime::files;
 use messaging_runtime::home_file::{self, HomeFileError};
 use serde::{Deserialize, Serialize};
 
-pub use self::folders::main_checkout_of;
+pub use self::folders::place_of;
+pub(crate) use self::folders::registered_place;
 pub use self::running::{DaemonLocation, TeamSeeker};
 
 /// The table's file in the first home.

@@ -39,14 +39,7 @@ impl AgentWorkspace {
     /// Returns the folder's name as a session name, or `None` if it has no ASCII letter or digit.
     #[must_use]
     pub fn name(&self) -> Option<SessionName> {
-        let folder = self.folder.file_name()?.to_string_lossy().to_ascii_lowercase();
-        let is_name_char = |c: char| c.is_ascii_alphanumeric() || "._".contains(c);
-        let words: Vec<&str> =
-            folder.split(|c| !is_name_char(c)).filter(|word| !word.is_empty()).collect();
-        let name: String =
-            words.join("-").trim_start_matches(['.', '_', '-']).chars().take(64).collect();
-        // `cli` is the address of the person's terminal.
-        SessionName::parse(if name == "cli" { "cli-agent" } else { &name }).ok()
+        SessionName::after_folder(&self.folder.file_name()?.to_string_lossy())
     }
 }
 

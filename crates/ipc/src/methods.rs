@@ -16,6 +16,7 @@ pub mod deletion;
 pub mod device;
 pub mod directory;
 pub mod exchange;
+pub mod folders;
 pub mod group;
 pub mod held;
 pub mod history;
@@ -351,6 +352,9 @@ mod tests {
                 "request.draft",
                 "request.revoke",
                 "grant.send.set",
+                "folders.list",
+                "folders.add",
+                "folders.remove",
                 "device.confirm",
             ]
         );

@@ -52,6 +52,8 @@ fn example(method: Method) -> Value {
         InboxList => {
             json!({"key": key, "unreadOnly": true, "limit": 1, "before": {"at": 1, "id": ULID}})
         }
+        FoldersAdd => json!({"path": "/src", "below": true}),
+        FoldersRemove => json!({"path": "/src"}),
         OutboxStatus => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}),
         SentList => {
             json!({"key": key, "unanswered": true, "limit": 1, "before": {"at": 1, "id": ULID}})

@@ -218,6 +218,21 @@ fn is_email(text: &str) -> bool {
         && !text.chars().any(|c| c.is_whitespace() || c.is_control())
 }
 
+impl SessionName {
+    /// Returns the name of an agent in a folder that is called `folder`, or `None` if that has no ASCII letter or digit.
+    #[must_use]
+    pub fn after_folder(folder: &str) -> Option<Self> {
+        let folder = folder.to_ascii_lowercase();
+        let is_name_char = |c: char| c.is_ascii_alphanumeric() || "._".contains(c);
+        let words: alloc::vec::Vec<&str> =
+            folder.split(|c| !is_name_char(c)).filter(|word| !word.is_empty()).collect();
+        let name: alloc::string::String =
+            words.join("-").trim_start_matches(['.', '_', '-']).chars().take(64).collect();
+        // `cli` is the address of the person's terminal.
+        Self::parse(if name == "cli" { "cli-agent" } else { &name }).ok()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

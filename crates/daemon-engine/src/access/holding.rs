@@ -58,6 +58,8 @@ impl AccessRules<'_> {
         {
             return Ok(Some(HoldCause::Unseen));
         }
+        let author = sessions::by_name(self.view, agent)?;
+        let is_team_unsure = author.map_or(Ok(false), |author| self.is_team_unsure(&author))?;
         // A chat message goes to all of a colleague's devices, and so does mail for their terminal.
         let is_for_one_device = matches!(readers, Readers::Session(to, _)
             if to.agent.as_ref().is_some_and(|name| name.as_str() != mailbox::NAME));
@@ -75,7 +77,7 @@ impl AccessRules<'_> {
             if is_suspended {
                 return Ok(Some(HoldCause::AfterDenial));
             }
-            if !has_yes {
+            if !has_yes || is_team_unsure {
                 return Ok(Some(HoldCause::Unseen));
             }
         }

@@ -10,6 +10,7 @@ use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
 use serde_json::Value;
 
+use super::folders::FolderStanding;
 use super::offered::untrusted_task_class;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
@@ -262,6 +263,14 @@ fn recipient_refusal(
     let is_answer = !is_request && (has_task || is_reply);
     if !rules.lists_admit_mail(&sender.person, &chain_persons(mail.payload), session, is_answer)? {
         return Ok(Some(Code::Refused));
+    }
+
+    if !rules.is_own_device(&sender.machine) {
+        // The code is that for a name that no agent has, so that nobody can probe for a folder.
+        let standing = rules.standing_of(session)?;
+        if standing == FolderStanding::Elsewhere || (standing.is_hidden() && !is_answer) {
+            return Ok(Some(Code::UnknownSession));
+        }
     }
 
     // Only mail that was sent again after it expired has `at`. It is meant for the person's mailbox, and must not reach

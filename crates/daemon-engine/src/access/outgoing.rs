@@ -199,6 +199,10 @@ fn check_mail(
         check_unblocked(rules, &to.person)?;
     }
 
+    if !rules.is_own_device(&to.device) {
+        rules.check_not_elsewhere(from)?;
+    }
+
     match from.kind() {
         // A share session without a policy carries an answer that the person wrote, so no list of askers applies.
         SessionKind::Share if shares::policy(rules.view, from.id)?.is_some() => {
@@ -310,6 +314,7 @@ pub(crate) fn check_chat_author(
         return Ok(());
     }
 
+    rules.check_not_elsewhere(from)?;
     lineage::check_send(rules.view, from, MessageCounterpart::Other)?;
     if let Some(person) = to {
         check_unblocked(rules, person)?;

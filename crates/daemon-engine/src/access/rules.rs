@@ -6,7 +6,7 @@ use messaging_core::time::Ms;
 use messaging_store::{StoreError, StoreReader};
 
 use crate::clients::lineage::MessageCounterpart;
-use crate::config::DaemonConfig;
+use crate::config::{ComputerTeams, DaemonConfig};
 use crate::realm::{EnvelopeRecipient, RealmState};
 use crate::store::{presence, sessions};
 
@@ -16,6 +16,7 @@ pub(crate) struct AccessRules<'a> {
     /// This device.
     pub(crate) machine: Option<&'a MachineId>,
     pub(crate) config: &'a DaemonConfig,
+    pub(crate) teams: &'a ComputerTeams,
     pub(crate) view: &'a StoreReader<'a>,
     pub(crate) now: Ms,
 }

@@ -243,6 +243,11 @@ pub(crate) fn resolve<'e>(
         CallError::with_reason(Code::UnknownSession, Reason::WorkerEnded)
     } else if !engine.link.is_ready() && address.label.is_none() && has_other_device {
         CallError::with_reason(Code::UnknownSession, Reason::AgentsUnknown)
+    } else if !is_own {
+        CallError::refused(
+            Code::UnknownSession,
+            "that person lists no agent with that name; write to the person instead, without an agent's name",
+        )
     } else {
         CallError::refused(
             Code::UnknownSession,

@@ -159,6 +159,7 @@ pub(crate) fn as_request(own: &RealmDevice, held: HeldSend) -> RequestView {
         cause: Some(summary.cause),
         outgoing_to: Some(summary.recipient.into()),
         headless: summary.is_headless,
+        team: summary.team,
         ..HoldReasons::default()
     };
 

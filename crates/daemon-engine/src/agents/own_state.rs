@@ -2,7 +2,8 @@
 //! Spec: §6.5, §4 "Confirmed devices"
 //!
 //! Presence is not encrypted, so this travels in sealed envelopes, between confirmed devices alone. A device gets the state
-//! when it has changed, and only while it is online, so that old states do not pile up at the relay.
+//! when it has changed. So that old states do not pile up at the relay, one that is offline gets it only if it names a new
+//! window, to which that device may want to write when this one is off.
 
 use messaging_core::bounded::List;
 use messaging_core::envelope::{Envelope, SealedType};
@@ -44,7 +45,7 @@ pub(super) fn build(
     })
 }
 
-/// Sends the current state to each of the person's online devices that has another one.
+/// Sends the current state to each of the person's devices that needs it.
 pub(super) fn send_changes(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -56,10 +57,13 @@ pub(super) fn send_changes(
     for row in presence::of_person(cx.tx, &own.person)? {
         let has_feature = row.body.features.iter().any(|feature| feature.as_str() == FEATURE);
         let Some(device) = other_own_device(engine, &row.device).cloned() else { continue };
-        if has_feature
-            && engine.realm.is_online(&device.machine)
-            && presence::sent_own_state(cx.tx, &device.machine)? != digest
-        {
+        let is_needed = if engine.realm.is_online(&device.machine) {
+            presence::sent_own_state(cx.tx, &device.machine)? != digest
+        } else {
+            let told = presence::sent_windows(cx.tx, &device.machine)?;
+            !engine.presence.unlisted_windows.is_subset(&told)
+        };
+        if has_feature && is_needed {
             send(engine, cx, &device, &state, digest)?;
         }
     }
@@ -99,6 +103,7 @@ fn send(
     let permit = Permit::for_protocol(cx, unsealed);
     if split_refusal(outbound::seal_and_queue(engine, cx, &permit))?.is_ok() {
         presence::set_sent_own_state(cx.tx, &device.machine, digest)?;
+        presence::set_sent_windows(cx.tx, &device.machine, &engine.presence.unlisted_windows)?;
     }
     Ok(())
 }

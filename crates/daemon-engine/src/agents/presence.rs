@@ -1,6 +1,8 @@
 //! Publishes this device's sessions, and stores those of other devices.
 //! Spec: §6.5
 
+use std::collections::BTreeSet;
+
 use messaging_core::bounded::{List, Str};
 use messaging_core::code::Code;
 use messaging_core::consent::ConsentClass;
@@ -46,6 +48,8 @@ pub(crate) struct PresenceSchedule {
     superseded: Vec<SessionName>,
     /// What the person's own devices get besides the last presence.
     pub(super) own_state: Option<OwnState>,
+    /// The agents in that state which no other agent has started.
+    pub(super) unlisted_windows: BTreeSet<SessionName>,
 }
 
 impl PresenceSchedule {
@@ -136,9 +140,11 @@ pub(crate) fn send_presence(
     }
     engine.presence.superseded = superseded_sessions(engine, cx.tx)?;
     rows.retain(|row| !engine.presence.superseded.contains(&row.name));
-    let unlisted_sessions = take_unlisted(engine, cx, &mut rows)?
-        .into_iter()
-        .map(|row| to_presence_session(&engine.config, &engine.waiters, row));
+    let unlisted = take_unlisted(engine, cx, &mut rows)?;
+    let windows = unlisted.iter().filter(|row| row.tree.parent.is_none());
+    engine.presence.unlisted_windows = windows.map(|row| row.name.clone()).collect();
+    let unlisted_sessions =
+        unlisted.into_iter().map(|row| to_presence_session(&engine.config, &engine.waiters, row));
     engine.presence.own_state =
         Some(own_state::build(&engine.realm, cx.tx, seq, unlisted_sessions)?);
     own_state::send_changes(engine, cx)?;
@@ -186,8 +192,8 @@ pub(crate) fn send_presence(
     Ok(())
 }
 
-/// Removes and returns the sessions whose names an agent chose, if anybody who is not trusted reads the presence. A name
-/// is text too.
+/// Removes and returns the sessions that only the person's own devices may know: those whose folders are not in the team,
+/// and those whose names an agent chose, if anybody who is not trusted reads the presence. A name is text too.
 fn take_unlisted(
     engine: &DaemonEngine,
     cx: &TurnContext<'_, '_>,
@@ -202,9 +208,11 @@ fn take_unlisted(
     }
 
     let mut unlisted = Vec::new();
-    if has_untrusted_reader && !engine.has_host() {
+    if !engine.has_host() {
         for row in std::mem::take(rows) {
-            if authorship::has_agents_name(cx.tx, &row)? {
+            if rules.standing_of(&row)?.is_hidden()
+                || (has_untrusted_reader && authorship::has_agents_name(cx.tx, &row)?)
+            {
                 unlisted.push(row);
             } else {
                 rows.push(row);

@@ -18,13 +18,14 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::exchanges::awaiting_approval;
+use crate::access::folders::FolderStanding;
 use crate::agents::exchanges;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
 use crate::people::notices::verified_name;
 use crate::store::held_sends::HeldSend;
 use crate::store::sessions::{SessionId, SessionRow};
-use crate::store::{held, held_sends, inbox, sessions};
+use crate::store::{held, held_sends, inbox, sessions, team_folders};
 use crate::turn::ctx::TurnContext;
 use crate::turn::input::ConnId;
 
@@ -56,6 +57,8 @@ pub(crate) struct AgentWindowState {
     answer_lines: Vec<String>,
     /// A request whose form the person answered after it had stopped waiting, until a line has said so.
     late_answer: Option<(Ulid, LineProgress)>,
+    /// Whether a line has said that the conversation belongs to another team.
+    is_elsewhere: bool,
 }
 
 /// How far a window has shown one request.
@@ -304,7 +307,7 @@ pub(crate) fn accepts_form(engine: &DaemonEngine, session: &SessionRow) -> bool 
 /// A harness may save them where its model can read, so they have nothing that a sender chose, not even an agent's name.
 pub(crate) fn take_lines(
     engine: &mut DaemonEngine,
-    cx: &TurnContext<'_, '_>,
+    cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
 ) -> Result<Vec<String>, StoreError> {
     if !engine.config.shows_window_lines {
@@ -312,6 +315,7 @@ pub(crate) fn take_lines(
     }
     let mut lines =
         Vec::from_iter(take_held_line(engine.windows.state_of(session.id), cx.tx, session)?);
+    lines.extend(take_folder_line(engine, cx, session)?);
     let requests = refresh_requests(engine, cx, session)?;
     engine.windows.admit_lines(session.id, &requests, cx.mono());
 
@@ -336,6 +340,36 @@ pub(crate) fn take_lines(
         lines.push(format!("Messaging: {sender} has {}", describe_requests(&requests, session)));
     }
     Ok(lines)
+}
+
+/// Returns the line about a folder that is not in the team. Advice on adding it comes once for each folder.
+fn take_folder_line(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    session: &SessionRow,
+) -> Result<Option<String>, StoreError> {
+    let standing = engine.rules(cx).standing_of(session)?;
+    let is_elsewhere = standing == FolderStanding::Elsewhere;
+    let was_elsewhere =
+        std::mem::replace(&mut engine.windows.state_of(session.id).is_elsewhere, is_elsewhere);
+    if is_elsewhere && !was_elsewhere {
+        let team = engine.teams.table.name.as_ref();
+        let team = team.map_or("your team".to_owned(), |name| format!("the team {name}"));
+        return Ok(Some(format!(
+            "Messaging: this conversation began in a folder outside {team}, so it exchanges nothing with your colleagues there. To reach that folder's team, restart the agent in it."
+        )));
+    }
+
+    let FolderStanding::Undecided { project, is_named_after_folder: true } = standing else {
+        return Ok(None);
+    };
+    let is_due = engine.rules(cx).has_colleagues()
+        && !engine.teams.contains_user_home(&project)
+        && team_folders::mark_advised(cx.tx, &project)?;
+    Ok(is_due.then(|| {
+        let folder = PeerText::new(project.display().to_string()).one_line(ANSWER_CHARS);
+        format!("Messaging: your colleagues cannot see or reach this agent. To let them, run `messaging teams assign` in {folder}.")
+    }))
 }
 
 /// Says what became of a request while its form stayed open.

@@ -3,7 +3,7 @@
 
 use messaging_store::StoreError;
 
-use crate::config::DaemonConfig;
+use crate::config::{ComputerTeams, DaemonConfig};
 use crate::events::ConfigKey;
 use crate::identity::IdentityFile;
 use crate::pairing::PairingFile;
@@ -15,6 +15,8 @@ use crate::turn::input::ProcessId;
 pub struct EngineStartParams {
     /// The configuration.
     pub config: DaemonConfig,
+    /// The table that gives folders to the person's teams.
+    pub teams: ComputerTeams,
     /// Configuration keys that this version does not know.
     pub unknown_keys: Vec<ConfigKey>,
     /// The private keys, if `identity.json` exists.

@@ -9,6 +9,7 @@ use messaging_core::stage::Stage;
 use messaging_core::task::TaskState;
 use messaging_ipc::methods::answer::{EarlierAnswer, QueuedAnswer, ReplyToRequest};
 use messaging_ipc::methods::exchange::OpenExchange;
+use messaging_ipc::methods::folders::HeldTeam;
 use messaging_ipc::methods::held::{DraftBasis, SubmitDraft, SubmittedDraft};
 use messaging_ipc::shapes::{HoldCause, TaskRole};
 use messaging_store::{StoreError, StoreReader};
@@ -103,6 +104,7 @@ pub(super) fn hold_draft(
     let call = HeldCall::Draft { text: text.to_owned(), basis };
     let recipient = notices::verified_name(&engine.realm, &question.peer.person);
     let summary = HeldSendSummary {
+        team: HeldTeam { name: engine.teams.table.name.clone(), ..HeldTeam::default() },
         cause: HoldCause::Draft,
         to: recipient.clone(),
         recipient,

@@ -15,9 +15,9 @@ use serde_json::Value;
 use super::{
     HandlerResponse, HandlerResult, IpcCallContext, activity, agents, answer, approval, approver,
     card, channel, collision, contact, contacts, conv, daemon, deletion, device, directory, events,
-    files, grant, group, held, history, identity, inbox, item, mail, msg, news, notice, offer,
-    peek, people, person, reminders, request, scope, search, secret_scan, sent, session, share,
-    task, tau, team, unknown_session_error, wake, web, why, window, worker,
+    files, folders, grant, group, held, history, identity, inbox, item, mail, msg, news, notice,
+    offer, peek, people, person, reminders, request, scope, search, secret_scan, sent, session,
+    share, task, tau, team, unknown_session_error, wake, web, why, window, worker,
 };
 use crate::clients::ipc::{IpcConnections, ReplyHandle};
 use crate::clients::sessions;

@@ -111,6 +111,7 @@ pub(super) fn hold(
         is_headless: author.tree.is_worker
             || session_origins::get(cx.tx, author.id)?.model == Some(ModelRun::Headless),
         preview: call.preview(),
+        team: engine.rules(cx).held_team(author)?,
     };
     let held = HeldSend {
         id: cx.ulid(),
@@ -262,7 +263,12 @@ fn load_for_window(
             "a message with files needs `messaging allow`",
         ));
     }
+    if held.summary.team.undecided_folder().is_some() {
+        let words = "its folder is in none of the teams, and `messaging allow` asks which is meant";
+        return Err(CallError::refused(Code::Forbidden, words));
+    }
     let text = HeldText {
+        note: held.summary.team.describe(),
         to: held.summary.recipient.as_str().into(),
         text: held_call.readable_text().into(),
     };

@@ -5,6 +5,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{SessionAddress, SessionName};
 use messaging_core::presence::{Activity, TASKS, Tier};
 use messaging_ipc::error::Reason;
+use messaging_ipc::methods::folders::FolderPlace;
 use messaging_ipc::methods::offer::OFFER_CLIENT;
 use messaging_ipc::methods::session::{
     CheckCaller, CheckedCaller, Host, Register, RegisterGuest, Registered, ResetSession, Update,
@@ -71,6 +72,9 @@ pub(super) fn register(
     let opened = params.opens.clone().or_else(|| conversation.clone());
     let state = if hooks == Some(true) { params.state } else { None };
 
+    let place = params.place.clone();
+    let began_in = params.began_in.clone();
+
     let woken = engine.wakes.starting_sessions(cx.mono());
     let headless =
         params.headless.then(|| HeadlessRun::new(cx.tx, woken, params.named_after_folder));
@@ -128,6 +132,14 @@ pub(super) fn register(
         && options.origin.start_folder.is_none()
     {
         options.origin.start_folder.clone_from(&known.folder);
+    }
+
+    let names_conversation = opened.is_some() && !engine.ipc.is_agents_command(call.conn());
+    let has_moved =
+        record_places(&mut options.origin, place, names_conversation.then_some(began_in));
+    // The person may have edited the table by hand.
+    if (known.is_none() && engine.teams.reload()) || has_moved {
+        engine.presence.mark_changed();
     }
 
     let registered = sessions::register(cx, options.clone())?;
@@ -206,6 +218,25 @@ pub(super) fn register(
         taken_over: registered.taken_over,
         peek: notes::is_peek_enabled(cx.tx, row.id)?,
     }))
+}
+
+/// Takes a registration's folders, and returns whether they have changed. `began_in` is `None` unless it names a conversation.
+fn record_places(
+    origin: &mut SessionOrigin,
+    place: Option<FolderPlace>,
+    began_in: Option<Option<FolderPlace>>,
+) -> bool {
+    let before = (origin.place.clone(), origin.began_in.clone());
+    // Any process of an agent can register again, so a session moves only within its repository.
+    if let Some(place) = place
+        && origin.place.as_ref().is_none_or(|known| known.project == place.project)
+    {
+        origin.place = Some(place);
+    }
+    if let Some(began_in) = began_in {
+        origin.began_in = began_in.filter(|start| Some(start) != origin.place.as_ref());
+    }
+    origin.place != before.0 || origin.began_in != before.1
 }
 
 /// Records which conversation has a session, because an approval is for only one.

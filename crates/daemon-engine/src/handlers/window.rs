@@ -120,7 +120,10 @@ fn open_next_form(
         return Ok(Some(RequestForm {
             token,
             request: request.id,
-            sender: verified_name(&engine.realm, sender),
+            sender: match &engine.teams.table.name {
+                Some(team) => format!("{} in {team}", verified_name(&engine.realm, sender)),
+                None => verified_name(&engine.realm, sender),
+            },
             owner: owner.unwrap_or_default(),
             text: content.text,
             earlier: content.earlier,

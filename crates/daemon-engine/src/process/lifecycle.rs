@@ -103,6 +103,7 @@ pub(crate) fn start_once(
         kv::delete(cx.tx, kv::REALM_ID)?;
     }
     key_directory::resume(engine, cx)?;
+    super::listed_folders::keep(engine, cx)?;
     sessions::mark_all_kept(cx)?;
     engine.ipc.sessions_at_start =
         crate::store::sessions::open(cx.tx)?.iter().map(|row| row.id).collect();

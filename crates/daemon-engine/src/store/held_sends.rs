@@ -8,6 +8,7 @@ use messaging_core::code::Code;
 use messaging_core::ids::{PersonId, SessionName, Ulid};
 use messaging_core::stage::Stage;
 use messaging_core::time::Ms;
+use messaging_ipc::methods::folders::HeldTeam;
 use messaging_ipc::methods::held::{DraftBasis, HeldOutcome};
 use messaging_ipc::methods::msg::Send;
 use messaging_ipc::methods::task::Update;
@@ -69,6 +70,8 @@ pub(crate) struct HeldSendSummary {
     pub(crate) conversation: Option<String>,
     pub(crate) is_headless: bool,
     pub(crate) preview: String,
+    #[serde(default, skip_serializing_if = "HeldTeam::is_empty")]
+    pub(crate) team: HeldTeam,
 }
 
 /// The call's parameters, with the hash of the session's key in place of the key.

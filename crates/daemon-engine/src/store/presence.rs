@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::bounded::List;
-use messaging_core::ids::{Hash, MachineId, PersonId};
+use messaging_core::ids::{Hash, MachineId, PersonId, SessionName};
 use messaging_core::limits::PRESENCE_SESSIONS;
 use messaging_core::presence::{PresencePayload, PresenceSession};
 use messaging_core::time::Ms;
@@ -140,6 +140,7 @@ pub(crate) fn put(
 pub(crate) fn delete(tx: &mut StoreTx<'_>, device: &MachineId) -> Result<(), StoreError> {
     tx.execute("DELETE FROM presence WHERE device = ?1", params![device.as_str()])?;
     kv::delete(tx, &format!("{}{device}", kv::OWN_STATE))?;
+    kv::delete(tx, &sent_windows_key(device))?;
     set_sent_own_state(tx, device, None)
 }
 
@@ -179,4 +180,25 @@ pub(crate) fn set_sent_own_state(
         Some(digest) => kv::set(tx, &key, digest.as_str()),
         None => kv::delete(tx, &key),
     }
+}
+
+/// Returns the unlisted windows in the state that a device was last sent.
+pub(crate) fn sent_windows(
+    view: &StoreReader<'_>,
+    device: &MachineId,
+) -> Result<BTreeSet<SessionName>, StoreError> {
+    let text = kv::get(view, &sent_windows_key(device))?;
+    serde_json::from_str(text.as_deref().unwrap_or("[]")).or(Err(StoreError::Corrupt))
+}
+
+pub(crate) fn set_sent_windows(
+    tx: &mut StoreTx<'_>,
+    device: &MachineId,
+    names: &BTreeSet<SessionName>,
+) -> Result<(), StoreError> {
+    kv::set(tx, &sent_windows_key(device), &serde_json::json!(names).to_string())
+}
+
+fn sent_windows_key(device: &MachineId) -> String {
+    format!("presence.windows_sent.{device}")
 }

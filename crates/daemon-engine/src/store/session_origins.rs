@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use messaging_core::ids::SessionName;
+use messaging_ipc::methods::folders::FolderPlace;
 use messaging_ipc::methods::held::ModelRun;
 use messaging_ipc::shapes::WorkerScope;
 use messaging_store::{StoreError, StoreReader, StoreTx, params};
@@ -47,6 +48,12 @@ pub(crate) struct SessionOrigin {
     /// The folder in which its window started, if the window has moved since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) start_folder: Option<String>,
+    /// Where its agent works.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) place: Option<FolderPlace>,
+    /// Where its conversation began, if that was elsewhere.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) began_in: Option<FolderPlace>,
     /// How its model runs, if a client has ever said that it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) model: Option<ModelRun>,

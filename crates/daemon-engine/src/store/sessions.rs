@@ -210,6 +210,11 @@ pub(crate) fn open(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError
     )
 }
 
+/// Lists every session, also those that have ended.
+pub(crate) fn all(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
+    view.rows(&format!("SELECT {COLUMNS} FROM sessions ORDER BY id"), (), read)
+}
+
 /// Lists the open sessions, without the ended ones that have no unread mail and no open task.
 pub(crate) fn unfinished(view: &StoreReader<'_>) -> Result<Vec<SessionRow>, StoreError> {
     let sql = format!(

@@ -70,6 +70,8 @@ pub(crate) struct TestDaemonEngine {
     /// Whether files can be written.
     pub(crate) can_save: bool,
     pub(crate) config: DaemonConfig,
+    /// `teams.json`.
+    pub(crate) teams: std::sync::Arc<std::sync::Mutex<crate::TeamTableView>>,
     /// The supervising host that the daemon starts under.
     pub(crate) host: Option<SupervisingHost>,
     pub(crate) link: Option<LinkId>,
@@ -244,6 +246,10 @@ impl DaemonEngineFixture {
         daemon.seed += 1_000;
         let boot = EngineStartParams {
             config: daemon.config.clone(),
+            teams: crate::ComputerTeams::new(Some("/home/person".into()), {
+                let table = daemon.teams.clone();
+                move || Some(table.lock().unwrap().clone())
+            }),
             unknown_keys: Vec::new(),
             identity: daemon.has_keys.then(|| daemon.keys.clone()),
             pairing: daemon.pairing.clone(),
@@ -625,6 +631,7 @@ impl TestDaemonEngine {
             pairing: None,
             offers: None,
             can_save: true,
+            teams: Default::default(),
             config,
             host: None,
             link: None,

@@ -111,6 +111,7 @@ fn home_without_keys_cannot_create_join_send_or_decrypt() {
         offers: None,
         feature_files: Vec::new(),
         is_running: |_| false,
+        teams: Default::default(),
         pid: 7,
         version: "0.0.0",
     };

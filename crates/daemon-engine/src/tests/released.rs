@@ -135,6 +135,37 @@ fn team_database_of_version_8e39a492_opens_intact() {
 }
 
 #[test]
+fn team_database_of_version_4edf6576_opens_intact() {
+    check_team("4edf6576/team");
+}
+
+#[test]
+fn a_waiting_handoff_of_4edf6576_opens_intact() {
+    ReleasedDataFixture::of("4edf6576/handoff").check_answers();
+}
+
+#[test]
+fn a_held_message_of_4edf6576_is_sent_once_it_is_allowed() {
+    let old = ReleasedDataFixture::of("4edf6576/holding");
+    let mut engines = old.check_answers();
+    let terminal = ClientProcessAncestry { has_terminal: true, ..Default::default() };
+    engines.open_client(0, CONN + 1, SocketTier::Admin, terminal);
+    let listed = engines.call(0, CONN, "request.list", json!({})).unwrap();
+
+    let before = engines.count(0, "SELECT count(*) FROM outbox");
+    let answer = json!({"id": listed["requests"][0]["id"], "answer": "once"});
+    engines.call(0, CONN + 1, "request.answer", answer).unwrap();
+    assert_eq!(engines.count(0, "SELECT count(*) FROM outbox"), before + 1);
+}
+
+#[test]
+fn the_folder_of_an_agent_that_4edf6576_listed_stays_in_the_team() {
+    let old = ReleasedDataFixture::of("4edf6576/teams");
+    let listed = old.check_answers().call(0, CONN, "folders.list", json!({})).unwrap();
+    assert_eq!(listed["folders"], json!([{"path": old.json("folder.json")}]));
+}
+
+#[test]
 fn open_permissions_of_8e39a492_wait_in_review_and_their_questions_return_to_the_person() {
     let old = ReleasedDataFixture::of("8e39a492/permissions");
     let mut engines = old.start();

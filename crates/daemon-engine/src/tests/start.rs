@@ -31,6 +31,7 @@ fn start(
         offers: None,
         feature_files: Vec::new(),
         is_running: |_| false,
+        teams: Default::default(),
         pid: 7,
         version: "0.0.0",
     };
@@ -227,6 +228,7 @@ fn failed_startup_writes_are_retried_later() {
         offers: None,
         feature_files: Vec::new(),
         is_running: |_| false,
+        teams: Default::default(),
         pid: 7,
         version: "0.0.0",
     };

@@ -22,6 +22,7 @@ use crate::hook_state::{LockedHookState, read_unlocked};
 use crate::input::{Harness, HookEvent, HookEventKind};
 use crate::session_facts::{SessionFact, SessionFacts};
 use crate::session_file::{LoadedSessionFile, conversations};
+use crate::teams::conversation_start;
 use crate::turn::{AgentTurnState, UnreportedTurnEnd};
 use crate::{form, wake};
 
@@ -136,6 +137,7 @@ pub(crate) fn report_conversation(
     let registration = Register {
         hooks: Some(true),
         conversation: Printable::parse(conversation).ok(),
+        began_in: conversation_start::find(place, conversation),
         ..session_file.record.registration(SessionState::Idle)?
     };
     let mut daemon = super::connect(place, deadline)?;
@@ -154,6 +156,7 @@ pub(crate) fn claim_address(
     let state = session_state(locked_state.shown.turn.is_running());
     let mut registration = session_file.record.registration(state)?;
     registration.opens = Some(Printable::parse(conversation).ok()?);
+    registration.began_in = conversation_start::find(place, conversation);
 
     let mut daemon = super::connect(place, deadline)?;
     let name = daemon.call::<SessionRegister>(&registration).ok()?.name;

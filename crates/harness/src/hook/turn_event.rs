@@ -25,6 +25,7 @@ use crate::input::{HookEvent, HookEventKind};
 use crate::session_facts::SessionFacts;
 use crate::session_file::LoadedSessionFile;
 use crate::table::codex;
+use crate::teams::conversation_start;
 use crate::turn::{HookTurnStep, NewsDeliveryProof};
 use crate::{approval, provider, wake};
 
@@ -120,6 +121,8 @@ impl HookHandler<'_> {
                     && self.is_fork();
             registration.conversation =
                 hook_state.conversation.as_deref().and_then(|id| Printable::parse(id).ok());
+            registration.began_in = (hook_state.conversation.as_deref())
+                .and_then(|id| conversation_start::find(self.place, id));
             let mut session = HookDaemonSession::open(daemon, session_file, &registration)?;
             SessionFacts::of(self.place, &session_file.record).set_name(&session.registered.name);
             let is_mid_turn =

@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 const SCAN_BYTES: u64 = 8 << 20;
 
 /// Returns the records after the offset `from`, and skips lines of any other shape.
-pub(super) fn read<T: DeserializeOwned>(
+pub(crate) fn read<T: DeserializeOwned>(
     transcript: &Path,
     from: u64,
 ) -> Option<impl Iterator<Item = T> + use<T>> {

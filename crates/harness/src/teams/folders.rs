@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use messaging_ipc::methods::folders::{FolderPlace, LinkedWorktree};
 use messaging_runtime::files;
 use messaging_runtime::home_file::HomeFileError;
 
@@ -14,15 +15,13 @@ impl TeamTable {
     /// Returns the team of the nearest listed folder. A worktree counts as its repository, unless it is listed itself.
     #[must_use]
     pub fn of_folder(&self, folder: &Path) -> &ListedTeam {
-        let folder = files::destination(folder);
-        let listed = self.nearest_listed(&folder);
-        let worktree = linked_worktree(&folder)
-            .filter(|(root, _)| listed.is_none_or(|(_, listed)| !listed.starts_with(root)));
-        let listed = match worktree {
-            Some((root, main)) => self.nearest_listed(&rebase(&folder, &root, &main)),
-            None => listed,
-        };
-        listed.map_or(self.first(), |(team, _)| team)
+        self.nearest_listed(&place_of(folder)).unwrap_or(self.first())
+    }
+
+    /// Returns the row that lists a place. An agent in any other starts in the first team, where colleagues do not see it.
+    #[must_use]
+    pub fn nearest_listed(&self, place: &FolderPlace) -> Option<&ListedTeam> {
+        place.nearest(self.rows().flat_map(|team| team.folders().map(move |listed| (team, listed))))
     }
 
     /// Returns the team of a folder that may have been deleted. That of a deleted worktree may be unknown.
@@ -40,15 +39,8 @@ impl TeamTable {
         let is_in_project = GitCheckoutInfo::containing(&folder).is_some_and(|checkout| {
             std::env::home_dir().is_none_or(|user| !user.starts_with(checkout.root))
         });
-        let is_known = is_in_project || self.nearest_listed(&folder).is_some();
+        let is_known = is_in_project || self.nearest_listed(&FolderPlace::plain(&folder)).is_some();
         of_worker.or_else(|| is_known.then(|| self.of_folder(&folder)))
-    }
-
-    fn nearest_listed(&self, folder: &Path) -> Option<(&ListedTeam, &Path)> {
-        let listed = self.rows().flat_map(|team| team.folders().map(move |listed| (team, listed)));
-        listed
-            .filter(|(_, listed)| folder.starts_with(listed))
-            .max_by_key(|(_, listed)| listed.components().count())
     }
 
     /// Whether a folder belongs to another team than that of `home`, or to none.
@@ -67,14 +59,24 @@ impl TeamTable {
     }
 }
 
-/// Returns the main checkout of the repository around a folder, or else that folder.
+/// Finds the repository around a folder. A repository of the whole home folder, as for dotfiles, is no project.
 #[must_use]
-pub fn main_checkout_of(folder: &Path) -> PathBuf {
-    let is_project =
-        |root: &PathBuf| std::env::home_dir().is_none_or(|user| !user.starts_with(root));
-    let main = linked_worktree(folder).map(|(_, main)| main);
-    let root = main.or_else(|| Some(GitCheckoutInfo::containing(folder)?.root));
-    root.filter(is_project).unwrap_or_else(|| folder.to_owned())
+pub fn place_of(folder: &Path) -> FolderPlace {
+    let path = files::destination(folder);
+    let is_project = |root: &PathBuf| {
+        std::env::home_dir().is_none_or(|user| !files::destination(&user).starts_with(root))
+    };
+    let worktree = linked_worktree(&path).map(|(root, main)| LinkedWorktree { root, main });
+    let main = worktree.as_ref().map(|worktree| worktree.main.clone());
+    let root = main.or_else(|| Some(GitCheckoutInfo::containing(&path)?.root));
+    FolderPlace { project: root.filter(is_project).unwrap_or_else(|| path.clone()), path, worktree }
+}
+
+/// Returns the place as JSON can carry it. A path that is not Unicode is no team's, because no list can hold it.
+pub(crate) fn registered_place(folder: &Path) -> FolderPlace {
+    let place = place_of(folder);
+    let is_unicode = serde_json::to_vec(&place).is_ok();
+    if is_unicode { place } else { FolderPlace::plain(&*place.path.to_string_lossy()) }
 }
 
 /// Returns the root of the linked worktree around a folder, and its main checkout. It looks past a submodule.

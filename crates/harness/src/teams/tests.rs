@@ -66,7 +66,7 @@ fn a_folder_has_the_team_of_its_nearest_listed_folder_or_of_its_repository() {
     ] {
         assert_eq!(table.of_folder(&root.join(folder)).name.as_str(), team, "{folder}");
     }
-    assert_eq!(main_checkout_of(&root.join("tree/vendored")), root.join("client"));
+    assert_eq!(place_of(&root.join("tree/vendored")).project, root.join("client"));
 }
 
 #[test]

@@ -80,6 +80,9 @@ pub struct HeldText {
     pub to: PeerText,
     /// All that the recipient could read.
     pub text: PeerText,
+    /// Names the team, if the person is in several, and the folder that sending adds to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub note: Option<PeerText>,
 }
 
 /// The parameters of `held.confirm`, which reports the person's yes in a window.

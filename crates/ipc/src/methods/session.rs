@@ -5,6 +5,7 @@ use messaging_core::ids::{ChannelName, ClientKind, SessionAddress, SessionName};
 use messaging_core::limits::{FEATURE_CHARS, FEATURES, PRESENCE_TEXT, TICKET_CHARS};
 use serde::{Deserialize, Serialize};
 
+use crate::methods::folders::FolderPlace;
 use crate::params::{Params, keyed};
 use crate::scalars::{List, Nullable, Printable, Secret, SessionKey, Str};
 use crate::shapes::{SessionState, SessionTier};
@@ -91,6 +92,12 @@ pub struct Register {
     /// take over this session's name and inbox. If omitted, an existing session keeps its folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<HostLocation>,
+    /// Where the agent works, which decides whether colleagues see it. The default is `folder`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub place: Option<FolderPlace>,
+    /// Where the conversation in `conversation` or `opens` began. It keeps the team of that folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub began_in: Option<FolderPlace>,
     /// The channels whose chat messages count as the session's news. If omitted, an existing
     /// session keeps its channels.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -173,6 +180,8 @@ impl Register {
             host: None,
             ticket: None,
             folder: None,
+            place: None,
+            began_in: None,
             channels: None,
             hooks: None,
             beside: None,
@@ -254,6 +263,9 @@ impl<'de> Deserialize<'de> for HostLocation {
 
 impl Params for Register {
     fn check(&self) -> Result<(), &'static str> {
+        if !self.place.iter().chain(&self.began_in).all(FolderPlace::is_valid) {
+            return Err("place");
+        }
         match &self.host {
             Some(host) if host.kind.as_str() != self.agent.as_str() => Err("host.kind"),
             _ => Ok(()),

@@ -403,6 +403,12 @@ macro_rules! for_each_method {
                 $crate::methods::consent::RevokeApproval => $crate::methods::consent::RevokedApprovals, request::revoke, "ours, §6.9";
             GrantSendSet "grant.send.set" [Human] Local Free Grant Any Device
                 $crate::methods::held::SetSendGrant => $crate::shapes::Done, grant::set_send, "ours, §11";
+            FoldersList "folders.list" [Human] View Free Grant Any Anyone
+                $crate::params::Nothing => $crate::methods::folders::TeamFolders, folders::list, "ours, §11";
+            FoldersAdd "folders.add" [Human] Local Free Grant Any Anyone
+                $crate::methods::folders::TeamFolder => $crate::shapes::Done, folders::add, "ours, §11";
+            FoldersRemove "folders.remove" [Human] Local Free Grant Any Anyone
+                $crate::methods::folders::RemoveFolder => $crate::shapes::Done, folders::remove, "ours, §11";
             DeviceConfirm "device.confirm" [Human] Local Free Grant Any Device
                 $crate::methods::device::ConfirmDevice => $crate::shapes::Done, device::confirm, "ours, §4";
         }

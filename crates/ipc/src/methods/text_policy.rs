@@ -79,6 +79,7 @@ impl Method {
             | Self::TeamReloadHost | Self::TeamFinishMove | Self::TauReload | Self::GuestRegister | Self::SessionReset
             | Self::SessionReportLoop | Self::ConvFind | Self::ChannelRepair | Self::ChannelRename | Self::HistoryList
             | Self::HistorySet | Self::MessageFind | Self::MessageWithdraw | Self::MessageDelete | Self::ConvClear
+            | Self::FoldersList | Self::FoldersAdd | Self::FoldersRemove
             | Self::ExchangeDismiss | Self::ShareRemove | Self::ShareList | Self::GrantAgentsSet | Self::GrantAgentsList | Self::GrantSendSet => Skip,
         }
     }

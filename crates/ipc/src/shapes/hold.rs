@@ -5,6 +5,8 @@ use messaging_core::json::utf16_cut;
 use messaging_core::peer_text::PeerText;
 use serde::{Deserialize, Serialize};
 
+use crate::methods::folders::HeldTeam;
+
 /// What the person should know before they answer. It is empty if a request only needs their consent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -28,6 +30,9 @@ pub struct HoldReasons {
     /// Whether it comes from a device under the person's own name that they have not confirmed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unconfirmed: bool,
+    /// The team of an agent's message, and the folder that sending adds to it.
+    #[serde(skip_serializing_if = "HeldTeam::is_empty")]
+    pub team: HeldTeam,
 }
 
 /// Why the daemon has stopped a message that would otherwise need no approval, or had one.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use messaging_ipc::methods::{Class, Method};
 
 /// Reasons, each with the methods that it excuses.
-const EXCUSED: [(&str, &str); 9] = [
+const EXCUSED: [(&str, &str); 10] = [
     (
         "It only reads, although its class does not say so.",
         "contacts.list contacts.find search daemon.status daemon.health sent.list outbox.status file.route
@@ -47,6 +47,7 @@ const EXCUSED: [(&str, &str); 9] = [
         "It needs a browser or an approver, which only the engine's own tests have.",
         "web.remove approver.set",
     ),
+    ("It needs agents in folders, which only the engine's own tests have.", "folders.add folders.remove"),
     ("It gives a task to a worker, which only the engine's own tests have.", "offer.copy"),
 ];
 

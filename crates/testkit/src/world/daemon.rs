@@ -182,6 +182,7 @@ impl SimWorld {
             offers: None,
             feature_files: daemon.feature_files(),
             is_running: |_| false,
+            teams: Default::default(),
             pid: 1_000 * daemon.host.life + u32::try_from(machine).unwrap_or_default(),
             version: "0.0.0",
         };

@@ -147,7 +147,9 @@ fn rename(
 
     let mut left = SessionRow { key_hash: format!("renamed {}", cx.ulid()), ..row.clone() };
     left.id = sessions::insert(cx.tx, &left)?;
-    let origin = SessionOrigin { holder: earlier_holder, ..SessionOrigin::default() };
+    let SessionOrigin { place, start_folder, .. } = session_origins::get(cx.tx, row.id)?;
+    let origin =
+        SessionOrigin { holder: earlier_holder, place, start_folder, ..SessionOrigin::default() };
     session_origins::set(cx.tx, left.id, &origin)?;
     transfer_to_successor(cx, row, left.id)?;
     keep_addressable(cx, &left)?;

@@ -8,6 +8,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::methods::consent::{
     Answer, AnswerPreview, AnswerRequest, Answered, RequestKind,
 };
+use messaging_ipc::methods::folders::TeamFolder;
 use messaging_ipc::methods::held::{DraftBasis, HeldOutcome};
 use messaging_ipc::methods::msg::Send;
 use messaging_ipc::scalars::Target;
@@ -26,7 +27,7 @@ use crate::people::notices;
 use crate::store::held_sends::{self, HeldCall, HeldSend};
 use crate::store::inbox::{self, InboxRow, ItemEvent};
 use crate::store::sessions::{self, SessionRow};
-use crate::store::{channels, sent, tasks};
+use crate::store::{channels, sent, tasks, team_folders};
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
 pub(in crate::handlers) fn preview(
@@ -136,6 +137,11 @@ pub(in crate::handlers) fn release(
 
     let request = request_to_settle(&held, &held_call);
     make_call(engine, cx, call, &held, &held_call)?;
+    if let Some(path) = held.summary.team.outside.clone().filter(|_| held.summary.team.adds_folder)
+    {
+        team_folders::add(cx.tx, TeamFolder { path, below: false })?;
+        engine.presence.mark_changed();
+    }
     subscriptions::emit_agent_event(&engine.ipc, cx, &held.agent);
     if edit.is_some() {
         held_messages::finish(cx, held, HeldOutcome::Edited, Some(&held_call))?;

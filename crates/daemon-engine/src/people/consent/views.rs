@@ -8,6 +8,7 @@ use messaging_core::ids::{Label, MachineId, PersonId, SessionAddress, Ulid};
 use messaging_core::peer_text::PeerText;
 use messaging_core::time::Ms;
 use messaging_ipc::methods::consent::{Answer, AnswerPreview, RequestKind};
+use messaging_ipc::methods::folders::HeldTeam;
 use messaging_ipc::shapes::{
     GrantSubject, GrantView, HeldAsk, HoldCause, HoldReasons, NoticeFrom, RequestView, ReviewItem,
 };
@@ -175,6 +176,7 @@ pub(crate) fn request_view(kind: ItemKind, request: HeldAsk) -> RequestView {
 
 fn hold_reasons(realm: &RealmState, shown: &HeldRequestSummary) -> HoldReasons {
     HoldReasons {
+        team: HeldTeam::default(),
         judge: shown.reason.clone().map(PeerText::new),
         redactions: shown.redactions.iter().cloned().map(PeerText::new).collect(),
         outgoing_to: shown.outgoing_to.is_some().then(|| describe_recipient(realm, shown).into()),

@@ -3,6 +3,7 @@
 
 mod confirming;
 mod drafts;
+mod folders;
 mod permissions;
 mod requests;
 mod tasks;

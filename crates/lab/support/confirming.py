@@ -34,9 +34,10 @@ def start_sending(agent: Harness, turn: Turn, **args: object) -> None:
     turn, call = agent.tool(turn, "send", **args)
     if isinstance(agent, ClaudeCode):
         turn = turn.call(*call)
-        to = re.search(r'Call messaging_confirm now with to \\?"(.*?)\\?" and', turn.new)
-        assert to, turn.new
-        call = "messaging_confirm", {"to": to[1], "text": args["text"]}
+        told = re.search(r"Call messaging_confirm now with (.*?) and the same text", turn.new)
+        assert told, turn.new
+        named = dict(re.findall(r'(to|note) \\*"(.*?)\\*"', told[1]))
+        call = "messaging_confirm", {**named, "text": args["text"]}
     turn.start(call)
 
 

@@ -24,12 +24,16 @@ const MODELS_CALL: &str = "claudecode/toolUseId";
 /// The rows and columns that the dialog keeps for itself.
 const FRAME_ROWS: usize = 12;
 const FRAME_COLUMNS: usize = 12;
+/// The dialog hides a line of more than 4,096 UTF-16 units, however large the window is. All the arguments together stay below that.
+const MOST_UNITS: usize = 4_000;
 
 /// The arguments that the person must have seen. The others are those of `messaging_send`.
 #[derive(Deserialize)]
 struct ConfirmArgs {
     to: String,
     text: String,
+    /// Names the team, or the folder that sending adds to it.
+    note: Option<String>,
 }
 
 /// The held messages for which the model was told to call the tool.
@@ -43,7 +47,7 @@ pub(crate) fn definition() -> Tool {
         (
             "properties".to_owned(),
             json!({
-                "to": {"type": "string"}, "text": {"type": "string"},
+                "to": {"type": "string"}, "text": {"type": "string"}, "note": {"type": "string"},
                 "replyTo": {"type": "string"}, "ask": {"type": "boolean"}, "wait": {"type": "integer"},
             }),
         ),
@@ -62,12 +66,17 @@ impl ConfirmationDialogs {
     /// Tells the model to call the tool, if the dialog can show its message.
     pub(crate) fn offer(&self, held: HeldMessage, result: &mut ToolCallResult) {
         let to = json!(held.text.to.as_untrusted());
-        if is_shown_whole(&json!({"to": to, "text": held.call.arguments["text"]}), terminal_size())
-        {
+        let mut arguments = json!({"to": to, "text": held.call.arguments["text"]});
+        let mut named = format!("to {to}");
+        if let Some(note) = &held.text.note {
+            arguments["note"] = note.as_untrusted().into();
+            named += &format!(", note {}", arguments["note"]);
+        }
+        if is_shown_whole(&arguments, terminal_size()) {
             set_note(
                 result,
                 format!(
-                    "Not sent yet. Call {CONFIRM_TOOL} now with to {to} and the same text. That shows it to your person, sends it \
+                    "Not sent yet. Call {CONFIRM_TOOL} now with {named} and the same text. That shows it to your person, sends it \
                      if they agree, and keeps your other arguments. If they decline, do not send it again."
                 ),
             );
@@ -79,10 +88,10 @@ impl ConfirmationDialogs {
     pub(crate) async fn respond(
         &self,
         tools: &SessionTools,
-        call: SendCall,
+        mut call: SendCall,
         meta: &RequestMetaObject,
     ) -> Option<ToolCallResult> {
-        let Ok(ConfirmArgs { to, text }) = ConfirmArgs::deserialize(&call.arguments) else {
+        let Ok(ConfirmArgs { to, text, note }) = ConfirmArgs::deserialize(&call.arguments) else {
             let error = ToolError::invalid_field("to", "needed with text, also in a reply");
             return Some(error.into());
         };
@@ -94,10 +103,18 @@ impl ConfirmationDialogs {
         });
         let was_seen =
             meta.get(MODELS_CALL).is_some() && is_shown_whole(&call.arguments, terminal_size());
+        call.arguments.as_object_mut().and_then(|arguments| arguments.remove("note"));
         let call = offered.map_or(call, |held| held.call);
 
-        let result = call.run(tools).await?;
+        let mut result = call.run(tools).await?;
+        let lacks_note = |held: &HeldMessage| {
+            held.text.note.as_ref().is_some_and(|due| Some(due.as_untrusted()) != note.as_deref())
+        };
         match HeldMessage::of(tools, call, &result).await {
+            Some(held) if lacks_note(&held) => {
+                self.offer(held, &mut result);
+                Some(result)
+            }
             Some(held) if was_seen => held.send(tools).await,
             Some(held) => {
                 self.0.add(held);
@@ -117,6 +134,7 @@ fn is_shown_whole(arguments: &Value, (columns, rows): (usize, usize)) -> bool {
     }
     let width = columns - FRAME_COLUMNS;
     let mut rows_needed = FRAME_ROWS;
+    let mut units = 0;
     for (name, value) in arguments {
         let text = match value {
             Value::String(text) => format!("{name}: {text}").replace('\t', "        "),
@@ -126,9 +144,10 @@ fn is_shown_whole(arguments: &Value, (columns, rows): (usize, usize)) -> bool {
         if terminal_safe(&text) != text {
             return false;
         }
+        units += text.encode_utf16().count();
         rows_needed += text.split('\n').map(|line| wrap(line, width).len()).sum::<usize>();
     }
-    rows_needed <= rows
+    rows_needed <= rows && units <= MOST_UNITS
 }
 
 #[cfg(test)]
@@ -148,6 +167,16 @@ mod tests {
         for hidden in ["a\u{200b}b", "a\u{e0041}", "secret\rport", "\u{1b}[8msecret", "a\u{202e}b"]
         {
             assert!(!fits(hidden, (80, 24)), "{hidden:?}");
+        }
+    }
+
+    #[test]
+    fn no_window_is_large_enough_for_a_text_that_the_dialog_may_cut() {
+        let fits = |text: String| is_shown_whole(&json!({"to": "bob", "text": text}), (500, 200));
+        assert!(fits("x".repeat(3_900)));
+        for long in ["x".repeat(4_097), "word ".repeat(820), "𝑥".repeat(2_049), "\t".repeat(513)]
+        {
+            assert!(!fits(long));
         }
     }
 

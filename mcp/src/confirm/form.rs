@@ -139,9 +139,10 @@ fn split(held: &HeldText) -> Vec<String> {
     let heading = format!("To {}:", held.to.terminal_safe());
     let text = held.text.terminal_safe();
     let quoted = text.split('\n').flat_map(|line| wrap(line, COLUMNS - QUOTE.len()));
-    let rows: Vec<_> = (wrap(&heading, COLUMNS).into_iter().map(str::to_owned))
-        .chain(quoted.map(|line| format!("{QUOTE}{line}")))
-        .collect();
+    let note = held.note.as_ref().map(|note| note.one_line(usize::MAX));
+    let own_rows = note.iter().chain([&heading]).flat_map(|line| wrap(line, COLUMNS));
+    let rows: Vec<_> =
+        (own_rows.map(str::to_owned)).chain(quoted.map(|line| format!("{QUOTE}{line}"))).collect();
     rows.chunks(ROWS_PER_PAGE).map(|rows| rows.join("\n")).collect()
 }
 
@@ -150,7 +151,7 @@ mod tests {
     use super::*;
 
     fn message(text: &str) -> HeldText {
-        HeldText { to: "bob".into(), text: text.into() }
+        HeldText { to: "bob".into(), text: text.into(), note: None }
     }
 
     fn typed(text: impl ToString) -> Value {

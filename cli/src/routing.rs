@@ -14,7 +14,7 @@ use crate::error::{CliError, ErrorFormat};
 use crate::exit::CliExitCode;
 use crate::help::reference::SiblingProgramsFn;
 use crate::invocation::access;
-use crate::teams::{lookup, others, own_name, require_team, with_team_option};
+use crate::teams::{folders, lookup, others, own_name, require_team, with_team_option};
 use crate::terminal::render::CliOutput;
 use crate::usage;
 
@@ -30,16 +30,22 @@ const REPEATED: &[&str] =
     &["daemon install", "daemon restart", "daemon start", "daemon stop", "daemon uninstall"];
 /// The other commands that work in a folder of no team.
 const WITHOUT_TEAM: &[&str] = &["invite", "join", "login", "why"];
-/// The commands that say in which team they act, because two teams may each have a Bob.
+/// The commands that write to the recipient that they name.
+const WRITING: &[&str] = &["ask", "chat", "dm", "handoff", "send", "task send"];
+/// The other commands that say in which team they act, because two teams may each have a Bob.
 const NAMING_TEAM: &[&str] = &[
-    "ask",
-    "dm",
-    "handoff",
+    "allow",
+    "answer",
+    "continue",
+    "deny",
+    "grant set",
+    "grant trust",
     "invite",
     "offer add",
-    "send",
+    "reply",
+    "request always",
+    "request once",
     "share",
-    "task send",
     "team leave",
     "team remove",
 ];
@@ -92,11 +98,22 @@ pub(crate) async fn run(
 
     let covers_all = OVERVIEWS.contains(&path) || REPEATED.contains(&path);
     let values = if others(context).is_empty() { Vec::new() } else { positional_values(args) };
-    let owner = lookup::team_of_id(context, &values).await?;
+    let mut owner = lookup::team_of_id(context, &values).await?;
+    let folder = messaging_actions::workers::current_folder();
+    if owner.is_none()
+        && !values.is_empty()
+        && WRITING.contains(&path)
+        && folders::is_undecided(context, &folder).await
+        && lookup::may_mean_other_team(context, &values).await
+    {
+        let team = folders::ask_team(context, &chosen.table, &folder, "add --in TEAM.").await?;
+        let Some(team) = team else { return Ok(CliOutput::declined()) };
+        owner = Some(context.with_team(Some(chosen.sibling(&team))));
+    }
     let first = (covers_all && chosen.row.is_none())
         .then(|| context.with_team(Some(chosen.sibling(chosen.table.first()))));
     let is_elsewhere = owner.is_some() || context.globals.in_team.is_some();
-    let is_named = owner.is_some() || NAMING_TEAM.contains(&path);
+    let is_named = owner.is_some() || WRITING.contains(&path) || NAMING_TEAM.contains(&path);
     let context = owner.as_ref().or(first.as_ref()).unwrap_or(context);
     if !WITHOUT_TEAM.contains(&path) && !path.starts_with("teams") {
         require_team(context)?;

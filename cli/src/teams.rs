@@ -1,6 +1,7 @@
 //! Chooses among the person's teams, each of which has a home of its own.
 //! Spec: §11 "Several teams"
 
+pub(crate) mod folders;
 pub(crate) mod further;
 pub(crate) mod lookup;
 

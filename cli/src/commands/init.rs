@@ -39,6 +39,7 @@ use crate::people::devices::history;
 use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, ParsedInviteTicket};
 use crate::people::team::token::RendezvousTokenArgs;
 use crate::people::team::{reach, relay};
+use crate::teams::folders::JoiningRepository;
 use crate::teams::further::FurtherTeamPlan;
 use crate::terminal::prompt::plan;
 use crate::terminal::render::{self, CliOutput, KeyValueList, path};
@@ -152,17 +153,27 @@ impl InitStepsArgs {
         command: &str,
         further: Option<&FurtherTeamPlan>,
     ) -> Result<CliOutput, CliError> {
+        let is_member = |invite: &ParsedInviteTicket| invite.is_for_home(&context.home()?);
+        let is_joining = options.invite.as_ref().map(is_member).transpose()? == Some(false);
+        let repository = (is_joining && further.is_none())
+            .then(|| JoiningRepository::current(context))
+            .flatten();
         let mut plan = self.plan(context, options).await?;
-        plan.steps.splice(..0, further.map(|further| further.introduce("join")));
+        plan.steps.splice(..0, further.into_iter().flat_map(|further| further.introduce("join")));
+        plan.steps.extend(repository.as_ref().map(JoiningRepository::step));
         if self.explain {
             return Ok(plan::explain(context, &plan.steps));
         }
         if !plan.confirm(context, command).await? {
             return Ok(CliOutput::declined());
         }
-        let offer_history =
-            async || if self.no_setup { Ok(()) } else { history_retention::offer(context).await };
-        let enter = plan.apply(context, offer_history);
+        let last_step = async || {
+            if let Some(repository) = &repository {
+                repository.apply(context).await?;
+            }
+            if self.no_setup { Ok(()) } else { history_retention::offer(context).await }
+        };
+        let enter = plan.apply(context, last_step);
         match further {
             Some(further) => further.apply(enter).await,
             None => enter.await,

@@ -13,6 +13,7 @@ use crate::error::CliError;
 use crate::people::team::hosted_relay::{HostingPlan, RelayAddressArgs, probe};
 use crate::people::team::invitee::InviteeArgs;
 use crate::people::team::membership::{InitTeamOptions, InitTeamPlan, fetch_daemon_status};
+use crate::teams::folders::JoiningRepository;
 use crate::teams::further::FurtherTeamArgs;
 use crate::terminal::prompt::plan::{confirm_briefly, explain};
 use crate::terminal::render::CliOutput;
@@ -92,8 +93,10 @@ impl InviteArgs {
             let mut startup_plan = DaemonStartupPlan::plan(context, false).await?;
             let mut steps =
                 init_plan.as_ref().map_or_else(|| startup_plan.steps(), |plan| plan.steps.clone());
-            steps.splice(..0, further.as_ref().map(|further| further.introduce("start")));
+            steps.splice(..0, further.iter().flat_map(|further| further.introduce("start")));
             steps.extend(hosting_plan.steps());
+            let repository = JoiningRepository::current(context).filter(|_| further.is_none());
+            steps.extend(repository.as_ref().map(JoiningRepository::step));
             steps.push(format!("Print an invitation for {}", self.invitee.name));
             if self.steps.explain {
                 return Ok(explain(context, &steps));
@@ -104,7 +107,12 @@ impl InviteArgs {
                 return Ok(CliOutput::declined());
             }
 
-            let host = async || apply_hosting(context, hosting_plan).await;
+            let host = async || {
+                if let Some(repository) = &repository {
+                    repository.apply(context).await?;
+                }
+                apply_hosting(context, hosting_plan).await
+            };
             match init_plan {
                 Some(plan) => {
                     let enter = plan.apply(context, host);

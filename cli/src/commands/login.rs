@@ -103,7 +103,7 @@ impl LoginArgs {
         })?;
         let further = self.begin.further.plan(context, Some(&host_of(directory.as_str()))).await?;
         let mut startup = DaemonStartupPlan::plan(&further.context, true).await?;
-        if !confirm(context, &[vec![further.introduce("join")], startup.steps()].concat()).await? {
+        if !confirm(context, &[further.introduce("join"), startup.steps()].concat()).await? {
             return Ok(CliOutput::declined());
         }
         let enter = async {

@@ -4,25 +4,32 @@
 mod adopt;
 mod remove;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::Label;
-use messaging_harness::teams::{ListedTeam, NO_TEAM};
+use messaging_harness::teams::{ListedTeam, NO_TEAM, TeamTable, place_of};
+use messaging_ipc::call;
+use messaging_ipc::methods::folders::{RemoveFolder, TeamFolder};
+use messaging_ipc::params::Nothing;
 use messaging_runtime::files;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::teams::further::{check_harnesses_use_table, choose_folder, editable_table, refusal};
-use crate::teams::{find_named, table_error};
+use crate::teams::further::{
+    check_harnesses_use_table, choose_folder, default_name, editable_table, refusal,
+};
+use crate::teams::{find_named, folders, table_error};
 use crate::terminal::render::CliOutput;
 use crate::terminal::render::path::display_folder;
 use crate::terminal::render::{OutputTable, TableCell};
 
 /// List the teams that you are in, and choose their folders
 ///
-/// An agent belongs to the team of the folder in which you start it, and so does a command. A folder that is not listed
-/// belongs to your first team. Add --in TEAM to a command to act in another team.
+/// An agent belongs to the team of the folder in which you start it, and so does a command. In a folder that is not
+/// listed, agents work with your own devices, and colleagues do not see them. Add --in TEAM to a command to act in
+/// another team.
 ///
 /// To get into a further team, run `messaging join -` in its project's folder.
 ///
@@ -33,6 +40,7 @@ use crate::terminal::render::{OutputTable, TableCell};
 ///
 /// Examples:
 ///   messaging teams
+///   messaging teams assign
 ///   messaging teams assign globex ~/client-docs
 ///   messaging teams assign none ~/private
 ///
@@ -55,10 +63,11 @@ enum TeamsCommand {
 
 /// Give a folder to a team, or to none
 ///
-/// It counts for the folders below it, and for its worktrees. Agents in a folder of no team get no messaging tools, and
-/// no colleague sees them. A running agent keeps its team until you restart it.
+/// The team's people then see the folder's name, and can write to its agents. That counts for the folders below it, and
+/// for its worktrees. With `none`, agents there get no messaging tools. Restart an agent whose folder has changed teams.
 ///
 /// Examples:
+///   messaging teams assign
 ///   messaging teams assign globex
 ///   messaging teams assign none ~/private
 ///
@@ -66,9 +75,9 @@ enum TeamsCommand {
 #[derive(Debug, clap::Args)]
 #[command(verbatim_doc_comment)]
 struct TeamsAssignArgs {
-    /// The team, or `none`
+    /// The team, or `none` [default: your only team]
     #[arg(value_name = "TEAM")]
-    team: Label,
+    team: Option<Label>,
     /// The folder [default: the current repository]
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
@@ -107,53 +116,131 @@ impl TeamsArgs {
 }
 
 async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
-    let (_, teams) = editable_table(context).await?;
-    let current = teams.of_folder(&messaging_actions::workers::current_folder());
+    let teams = if context.has_named_home() {
+        TeamTable::with_first(context.home()?, default_name(context).await?).map_err(refusal)?
+    } else {
+        editable_table(context).await?.1
+    };
+    let here = place_of(&messaging_actions::workers::current_folder());
+    let current = teams.nearest_listed(&here).unwrap_or(teams.first());
     let describe = |folder: &Path| match files::real(folder) {
         Ok(real) if real == folder => display_folder(folder),
         _ => format!("{} (moved or deleted)", display_folder(folder)),
     };
 
     let mut table = OutputTable::new(&["TEAM", "FOLDER"], "");
-    for team in teams.rows() {
-        let rest = team.is_first().then(|| "every folder that is not listed".to_owned());
-        let mut folders: Vec<_> = team.folders().map(describe).chain(rest).collect();
-        folders.extend((folders.is_empty() && !team.is_none()).then(|| "no folder".to_owned()));
-        for folder in folders {
-            table.add_row([TableCell::name(team.name.as_str()), TableCell::new(folder)]);
+    let mut documents = Vec::new();
+    let mut is_listed = false;
+    for (team, context) in folders::each_team(context, &teams) {
+        let added = folders::list(&context).await.folders;
+        is_listed |= team == *current && added.iter().any(|folder| folder.covers(&here));
+        let added = added.iter().map(|folder| folder.path.as_path());
+        let own = added.filter(|folder| *teams.of_folder(folder) == team);
+        let paths: BTreeSet<_> = team.folders().chain(own).collect();
+        let cells = paths.iter().map(|folder| describe(folder));
+        for cell in cells.chain(paths.is_empty().then(|| "no folder".to_owned())) {
+            table.add_row([TableCell::name(team.name.as_str()), TableCell::new(cell)]);
         }
+        documents.push(json!({"name": team.name, "home": teams.home_of(&team), "isFirst": team.is_first(), "folders": paths}));
     }
-    let to_json = |team: &ListedTeam| {
-        let folders: Vec<_> = team.folders().collect();
-        json!({"name": team.name, "home": teams.home_of(team), "isFirst": team.is_first(), "folders": folders})
-    };
     let no_team: Vec<_> =
         teams.rows().filter(|row| row.is_none()).flat_map(ListedTeam::folders).collect();
+    for folder in &no_team {
+        table.add_row([TableCell::name(NO_TEAM), TableCell::new(describe(folder))]);
+    }
+
+    let note = if is_listed || current.is_none() {
+        format!("This folder belongs to {}.", describe_owner(Some(current)))
+    } else {
+        "Colleagues do not see the agents in this folder. To let them, run `messaging teams assign`.".to_owned()
+    };
     let document = json!({
-        "teams": teams.teams().map(to_json).collect::<Value>(),
+        "teams": documents,
         "noTeam": no_team,
         "current": (!current.is_none()).then_some(&current.name),
+        "isListed": is_listed,
     });
-    let note = format!("This folder belongs to {}.", describe_owner(Some(current)));
     Ok(CliOutput::new(document, table.render(&context.screen)).with_note(note))
 }
 
 impl TeamsAssignArgs {
     async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let (old, mut table) = editable_table(context).await?;
-        check_harnesses_use_table(context)?;
-        let is_team = self.team.as_str() != NO_TEAM;
-        let team = is_team.then(|| find_named(Some(&table), &self.team).cloned()).transpose()?;
         let folder = choose_folder(self.folder.as_deref())?;
-        table.assign(&folder, team.as_ref()).map_err(refusal)?;
-        table.replace(old.as_ref()).map_err(table_error)?;
+        let is_none = self.team.as_ref().is_some_and(|name| name.as_str() == NO_TEAM);
+        if self.folder.is_none() && !is_none && folders::contains_user_home(context, &folder) {
+            return Err(CliError::usage(
+                "your home folder holds all your projects, so it cannot be in a team",
+                "run this again in a project's folder.",
+            ));
+        }
+        if context.has_named_home() && (self.team.is_none() || is_none) {
+            return assign_in_named_home(context, folder, is_none).await;
+        }
 
-        let text =
-            format!("{} belongs to {}.\n", display_folder(&folder), describe_owner(team.as_ref()));
-        Ok(CliOutput::new(json!({"folder": folder, "team": team.map(|team| team.name)}), text)
-            .with_note("Next: restart the agents that run there. Until then they keep their team."))
+        let (stored, table) = editable_table(context).await?;
+        let team = match &self.team {
+            _ if is_none => None,
+            Some(name) => Some(find_named(Some(&table), name)?.clone()),
+            None if table.has_several() => {
+                let remedy = "name the team, as in `messaging teams assign TEAM`.";
+                let team = folders::ask_team(context, &table, &folder, remedy).await?;
+                let Some(team) = team else { return Ok(CliOutput::declined()) };
+                Some(team)
+            }
+            None => Some(table.first().clone()),
+        };
+        if !team.as_ref().is_some_and(ListedTeam::is_first) {
+            check_harnesses_use_table(context)?;
+        }
+        let leaving =
+            folders::assign(context, stored.as_ref(), table, &folder, team.as_ref()).await?;
+
+        let mut text =
+            format!("{} belongs to {}.", display_folder(&folder), describe_owner(team.as_ref()));
+        if team.is_some() && !folders::contains_user_home(context, &folder) {
+            text += VISIBLE;
+        }
+        for sentence in &leaving {
+            text += &format!("\n{sentence}.");
+        }
+        let document = json!({"folder": folder, "team": team.map(|team| team.name)});
+        let output = CliOutput::new(document, context.screen.wrap(&text) + "\n");
+        Ok(if leaving.is_empty() {
+            output
+        } else {
+            output.with_note("Next: restart those that still run.")
+        })
     }
 }
+
+/// Changes only the daemon's own list, because no table chooses a home that an option or a variable names.
+async fn assign_in_named_home(
+    context: &CliContext,
+    path: PathBuf,
+    is_none: bool,
+) -> Result<CliOutput, CliError> {
+    let link = context.connect().await?;
+    let document = json!({"folder": path, "team": if is_none { None } else { Some(default_name(context).await?) }});
+    let shown = display_folder(&path);
+    let text = if is_none {
+        let place = place_of(&path);
+        link.call::<call::FoldersRemove>(&RemoveFolder { path }).await?;
+        let rest = link.call::<call::FoldersList>(&Nothing {}).await?.folders;
+        if let Some(above) = rest.iter().find(|folder| folder.covers(&place)) {
+            return Err(CliError::usage(
+                format!("{shown} is in the team as a part of {}", display_folder(&above.path)),
+                "take that folder out instead.",
+            ));
+        }
+        format!("{shown} belongs to no team.")
+    } else {
+        link.call::<call::FoldersAdd>(&TeamFolder { path, below: true }).await?;
+        format!("{shown} belongs to the team.{VISIBLE}")
+    };
+    Ok(CliOutput::new(document, context.screen.wrap(&text) + "\n"))
+}
+
+const VISIBLE: &str = " Colleagues see the folder's name, and can write to its agents.";
 
 impl TeamsRenameArgs {
     async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {

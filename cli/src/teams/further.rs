@@ -10,10 +10,10 @@ use messaging_core::url::origin;
 use messaging_harness::settings::SetupScope;
 use messaging_harness::setup::InstalledHarnessSetup;
 use messaging_harness::table::Harness;
-use messaging_harness::teams::{self, NO_TEAM, TeamTable, main_checkout_of};
+use messaging_harness::teams::{self, NO_TEAM, TeamTable, place_of};
 use messaging_runtime::files::{self, IoResultExt as _};
 
-use super::{ChosenTeam, table_error};
+use super::{ChosenTeam, folders, table_error};
 use crate::computer::config_file::ConfigFile;
 use crate::computer::control;
 use crate::computer::control::service::DaemonUserService;
@@ -49,6 +49,8 @@ pub(crate) struct FurtherTeamPlan {
     folder: PathBuf,
     /// The team that the folder has had.
     old_team: Option<Label>,
+    /// The plan's lines about the agents that leave it.
+    leaving: Vec<String>,
 }
 
 impl FurtherTeamArgs {
@@ -65,13 +67,7 @@ impl FurtherTeamArgs {
         let (old_table, mut table) = editable_table(context).await?;
         check_harnesses_use_table(context)?;
         let folder = choose_folder(self.folder.as_deref())?;
-        if context
-            .environment
-            .user
-            .as_ref()
-            .is_some_and(|user| files::destination(user).starts_with(&folder))
-            && self.folder.is_none()
-        {
+        if folders::contains_user_home(context, &folder) && self.folder.is_none() {
             return Err(CliError::usage(
                 format!(
                     "you are already in the team {}, and a further one needs a folder",
@@ -90,6 +86,7 @@ impl FurtherTeamArgs {
         let name = self.new_team.clone().or_else(|| label_of(&title?)).ok_or_else(|| {
             CliError::usage("the team needs a name on this computer", "add --new-team NAME.")
         })?;
+        let before = table.clone();
         // An earlier run may have been interrupted before it joined.
         let unfinished = table
             .named(&name)
@@ -106,6 +103,7 @@ impl FurtherTeamArgs {
         };
         table.assign(&folder, Some(&row)).map_err(refusal)?;
         let row = table.named(&name).cloned().unwrap_or(row);
+        let leaving = folders::describe_leaving_agents(context, &before, &table).await;
         let team = ChosenTeam { table, row };
         Ok(FurtherTeamPlan {
             context: context.with_team(Some(team.clone())),
@@ -113,6 +111,7 @@ impl FurtherTeamArgs {
             old_table,
             folder,
             old_team,
+            leaving,
         })
     }
 }
@@ -124,8 +123,8 @@ impl FurtherTeamPlan {
         Label::parse(ConfigFile::read(&first_home).ok()?.get(&["label"]).ok()??.as_str()?).ok()
     }
 
-    /// Says which team the person is in already, and returns the plan's first step.
-    pub(crate) fn introduce(&self, verb: &str) -> String {
+    /// Says which team the person is in already, and returns the plan's first steps.
+    pub(crate) fn introduce(&self, verb: &str) -> Vec<String> {
         if let Some(old) = self.old_team.as_ref().filter(|old| **old != self.team.row.name) {
             self.context.print_note(&format!("You are already in the team {old}."));
         }
@@ -137,11 +136,18 @@ impl FurtherTeamPlan {
         let change = owner
             .map(|team| format!(", which then no longer belongs to {}", team.name))
             .unwrap_or_default();
-        format!(
-            "Also {verb} the team {}, for the agents in {}{change}",
+        let step = format!(
+            "Also {verb} the team {}, for the agents in {}{change}. Its people will see the folder's name",
             self.team.row.name,
             display_folder(&self.folder)
-        )
+        );
+        [vec![step], self.leaving.clone()].concat()
+    }
+
+    /// Lets the team's people reach the folder's agents, and takes that from the other teams.
+    pub(crate) async fn hand_over_folder(&self) -> Result<(), CliError> {
+        let ChosenTeam { table, row } = &self.team;
+        folders::tell_daemons(&self.context, table, &self.folder, Some(row)).await
     }
 
     /// Lists the team in the table.
@@ -186,8 +192,9 @@ impl FurtherTeamPlan {
         });
         if has_team(&home) {
             if outcome.is_ok() {
+                self.hand_over_folder().await?;
                 let folder = display_folder(&self.folder);
-                self.context.print_note(&format!("Agents that you start in {folder} now belong to {name}. Running ones keep their team."));
+                self.context.print_note(&format!("Agents that you start in {folder} now belong to {name}. Restart those that run there."));
             }
         } else if may_have_joined || !is_new {
             self.context.print_note(&format!(
@@ -236,7 +243,7 @@ pub(crate) async fn editable_table(
     let home = context.home()?;
     if !has_team(&home) {
         return Err(CliError::new(Code::NoIdentity, "this device is in no team yet")
-            .with_remedy("run `messaging init` first. Its team gets every folder that you do not give to another."));
+            .with_remedy("run `messaging init` first."));
     }
     Ok((None, TeamTable::with_first(home, default_name(context).await?).map_err(refusal)?))
 }
@@ -286,7 +293,7 @@ pub(crate) fn host_of(url: &str) -> String {
 pub(crate) fn choose_folder(typed: Option<&Path>) -> Result<PathBuf, CliError> {
     let folder =
         files::real_folder(typed.unwrap_or(&current_folder())).map_err(CliError::path_argument)?;
-    Ok(if typed.is_some() { folder } else { main_checkout_of(&folder) })
+    Ok(if typed.is_some() { folder } else { place_of(&folder).project })
 }
 
 pub(crate) fn refusal(why: &'static str) -> CliError {

@@ -79,6 +79,59 @@ pub(crate) async fn team_of_id(
     Ok(matches.pop().and_then(|(.., other)| other))
 }
 
+/// Whether the recipient among the arguments is a colleague or a channel whose team has to be asked for.
+///
+/// A script cannot be asked, so it goes on if the name is in the first team, and every other team says that it has no such name.
+pub(crate) async fn may_mean_other_team(context: &CliContext, values: &[PositionalValue]) -> bool {
+    let Some(typed) = values.iter().find(|typed| typed.may_be_name) else { return false };
+    let address = input::address(&typed.text).to_string();
+    let person = address.split('/').next().unwrap_or_default();
+    if person == "me" {
+        return false;
+    }
+    // `bob@desk` names a device, and `bob@example.org` a person.
+    let names = [person, person.split('@').next().unwrap_or_default()];
+    let has_name = |known: &BTreeSet<String>| names.iter().any(|name| known.contains(*name));
+
+    for (_, other) in others(context) {
+        if list_colleagues(&other).await.is_none_or(|known| has_name(&known)) {
+            return !is_own_agent(context, &names).await;
+        }
+    }
+    let can_ask = !context.globals.yes && crate::terminal::prompt::can_ask();
+    can_ask && list_colleagues(context).await.is_some_and(|known| has_name(&known))
+}
+
+/// Whether a name means one of the person's agents, and no colleague of this team.
+async fn is_own_agent(context: &CliContext, names: &[&str]) -> bool {
+    let colleagues = list_colleagues(context).await.unwrap_or_default();
+    let known = list_names(context).await;
+    names.iter().any(|name| known.contains(*name))
+        && !names.iter().any(|name| colleagues.contains(*name))
+}
+
+/// Lists a team's other people and its channels, or returns `None` if its daemon does not answer.
+async fn list_colleagues(context: &CliContext) -> Option<BTreeSet<String>> {
+    let list = async {
+        let link = context.connect().await.ok()?;
+        let contacts = link.call::<call::ContactsList>(&Nothing {}).await.ok()?;
+        let names = link.fetch_display_names(&contacts).await;
+        let mut known: BTreeSet<_> =
+            contacts.reach.iter().map(|reach| names.typeable_name(&reach.person)).collect();
+        known.extend(contacts.conversations.iter().filter_map(|view| match &view.conversation {
+            Room::Channel(name) => Some(format!("#{name}")),
+            Room::Dm(_) => None,
+        }));
+        let team = link.call::<call::TeamList>(&Nothing {}).await;
+        let members = team.into_iter().flat_map(|team| team.members);
+        known.extend(members.map(|member| member.person.to_string()));
+        let own = link.call::<call::DaemonStatus>(&Nothing {}).await.ok()?.identity;
+        own.inspect(|own| _ = known.remove(&names.typeable_name(&own.person)));
+        Some(known)
+    };
+    tokio::time::timeout(OTHER_DAEMON, list).await.ok().flatten()
+}
+
 /// Errors: a `reply` without an id would not answer what the person has just read, because that was in another team.
 pub(crate) fn check_last_read(
     context: &CliContext,
@@ -190,21 +243,11 @@ async fn list_names(context: &CliContext) -> BTreeSet<String> {
         let link = context.connect().await.ok()?;
         let contacts = link.call::<call::ContactsList>(&Nothing {}).await.ok()?;
         let names = link.fetch_display_names(&contacts).await;
-        let mut known: BTreeSet<_> =
-            contacts.reach.iter().map(|reach| names.typeable_name(&reach.person)).collect();
-        known.extend(contacts.entries.iter().map(|entry| {
-            format!("{}/{}", names.typeable_name(&entry.person), entry.address.session())
-        }));
-        known.extend(contacts.conversations.iter().filter_map(|view| match &view.conversation {
-            Room::Channel(name) => Some(format!("#{name}")),
-            Room::Dm(_) => None,
-        }));
-        let members = link
-            .call::<call::TeamList>(&Nothing {})
-            .await
-            .into_iter()
-            .flat_map(|team| team.members);
-        known.extend(members.map(|member| member.person.to_string()));
+        let mut known = list_colleagues(context).await?;
+        for entry in &contacts.entries {
+            let person = names.typeable_name(&entry.person);
+            known.extend([format!("{person}/{}", entry.address.session()), person]);
+        }
         let agents = link.call::<call::AgentsList>(&ListAgents::ALL).await.ok()?.agents;
         known.extend(agents.iter().map(|agent| agent.agent.to_string()));
         Some(known)

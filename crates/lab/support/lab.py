@@ -128,6 +128,8 @@ class Lab:
         self.alice.run("inbox")
         self.bob.run("inbox")
         self._join_realm()
+        self.alice.cli("teams", "assign")
+        self.bob.cli("teams", "assign")
         self.alice.welcome("bob")
         self.bob.welcome("alice")
         # A test may stop a daemon at once, before it has announced its terminal.

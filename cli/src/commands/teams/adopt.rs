@@ -64,14 +64,12 @@ impl TeamsAdoptArgs {
         let service = service
             .filter(|service| service.read_installed_file().is_ok_and(|text| text.is_some()));
         let mut startup = DaemonStartupPlan::plan(&further.context, true).await?;
-        let mut steps = vec![
-            further.introduce("use"),
-            format!(
-                "Stop its daemon, and move {} to {}",
-                display_path(&source),
-                display_path(&home)
-            ),
-        ];
+        let mut steps = further.introduce("use");
+        steps.push(format!(
+            "Stop its daemon, and move {} to {}",
+            display_path(&source),
+            display_path(&home)
+        ));
         steps.extend(
             service
                 .iter()
@@ -98,6 +96,7 @@ impl TeamsAdoptArgs {
         }
         service.as_ref().map(DaemonUserService::uninstall).transpose()?;
         startup.apply(&further.context).await?;
+        further.hand_over_folder().await?;
 
         let name = &further.team.row.name;
         Ok(CliOutput::new(json!({"name": name, "home": home}), format!("You are now also in the team {name}.\n"))

@@ -17,6 +17,7 @@ use crate::error::CliError;
 use crate::input::address::person::{find_person, mailbox_of};
 use crate::input::address::{CliRecipient, own_person};
 use crate::mail::last_read;
+use crate::teams::folders;
 use crate::terminal::prompt;
 use crate::terminal::render::CliOutput;
 use crate::terminal::render::question::{render_question, render_section};
@@ -71,6 +72,10 @@ impl<'a> ColleagueQuestion<'a> {
         };
         if person.is_none() && !is_agent {
             return Ok(None);
+        }
+
+        if person.is_some() {
+            folders::require_decided(self.context, self.traced.repository.root()).await?;
         }
 
         if self.args.question.is_none() && self.is_interactive {

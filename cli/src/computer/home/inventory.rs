@@ -124,6 +124,7 @@ fn is_own_folder(names: &[&str]) -> bool {
         | ["archive" | "chat-files" | "cli" | "files" | "harness" | "logs" | "relay" | "run"]
         | ["scp" | "setup" | "tau" | teams::FOLDER | "web"]
         | ["harness", "guards" | "logs" | "merges" | "providers" | "workers" | "worktrees"]
+        | ["harness", teams::conversation_start::FOLDER]
         | ["harness", "workers", "open" | "branch" | "closed" | "windows"]
         | ["harness", "worktrees", _]
         | ["relay", "relay.db-files"]
@@ -240,6 +241,9 @@ fn is_own_harness_file(path: &Path, names: &[&str]) -> bool {
         ([], "seat" | "shown" | "messaging-review") => true,
         ([], _) => matches!(*name, "lock" | "gemini-worker.toml"),
         (["providers"], "json") => has_members(path, &["server", "provider"]),
+        ([teams::conversation_start::FOLDER], "json") => {
+            is_empty() || has_members(path, &["path", "project"])
+        }
         (["guards"], "mark") => is_empty(),
         (["guards"], "session") if stem.ends_with(".name") => {
             serde_json::from_slice::<SessionName>(&read_file_start(path)).is_ok()

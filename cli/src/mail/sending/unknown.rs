@@ -74,13 +74,23 @@ pub(super) async fn suggest_agents(
         message += &format!("; known agents: {}", names.join(", "));
     }
 
+    let status = link.call::<call::DaemonStatus>(&Nothing {}).await;
+    let is_own =
+        status.ok().and_then(|status| status.identity).is_none_or(|own| own.person == to.person);
+    let remedy = if is_own {
+        "if the agent has just started, try again in a moment, after any question in its window is \
+         answered; see `messaging contact list`."
+            .to_owned()
+    } else {
+        format!(
+            "ask the person instead, with `messaging ask {person} TEXT`. Their agent is listed a few \
+             seconds after it starts, once they have run `messaging teams assign` in its folder."
+        )
+    };
     let meant =
         closest_match(to.session.as_str(), their_agents().map(|entry| entry.agent.as_str()));
     CliError { message: message.into(), ..fault }
-        .with_remedy(
-            "if the agent has just started, try again in a moment, after any question in its \
-             window is answered; see `messaging contact list`.",
-        )
+        .with_remedy(remedy)
         .with_suggestions(meant.map(|name| format!("{person}/{name}")))
 }
 

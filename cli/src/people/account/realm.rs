@@ -12,6 +12,7 @@ use messaging_ipc::shapes::{RealmKind, RelayState};
 use crate::computer::home::team_archive;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
+use crate::teams::folders::JoiningRepository;
 use crate::terminal::render::KeyValueList;
 use crate::terminal::render::path::display_path;
 
@@ -77,11 +78,20 @@ async fn join(
         link.call_with_progress::<call::DirectoryFind>("reading the directory", &find_params).await;
     let discovered_realm = found.map_err(suggest_address_check)?;
     context.print_required_facts(|_| describe_directory(&discovered_realm));
-    let confirm_prompt = "This messaging folder will join that directory and cannot switch later. \
-                          Compare the key's fingerprint with the one from the directory's \
-                          operator.";
-    if !context.confirm(confirm_prompt).await? {
+    let mut confirm_prompt =
+        "This messaging folder will join that directory and cannot switch later. \
+                              Compare the key's fingerprint with the one from the directory's \
+                              operator."
+            .to_owned();
+    let repository = JoiningRepository::current(context);
+    if let Some(repository) = &repository {
+        confirm_prompt += &format!(" {}.", repository.step());
+    }
+    if !context.confirm(&confirm_prompt).await? {
         return Ok(false);
+    }
+    if let Some(repository) = &repository {
+        repository.apply(context).await?;
     }
     link.call::<call::DirectoryJoin>(&Join { url, realm: discovered_realm.realm }).await?;
     Ok(true)

@@ -63,6 +63,7 @@ def test_an_agents_shell_keeps_its_team_and_cannot_change_the_table(lab, kind):
     agent = set_up(lab, kind, "work", "client")
     flags = ("--allowedTools", "Bash") if kind is ClaudeCode else ("--yolo",)
     # It starts before its folder changes its team.
+    lab.alice.cli("teams", "assign", "lab", "../client")
     window = agent.interactive(*flags, cwd=lab.alice.home / "client")
     assert sees_only(lab.bob, "client")
     _, other_bob = join_globex(lab)
@@ -70,8 +71,10 @@ def test_an_agents_shell_keeps_its_team_and_cannot_change_the_table(lab, kind):
 
     window.type("Go.")
     turn = agent.model.next(60).call(*agent.shell("messaging send bob/cli 'From the shell.'"))
-    assert until(lambda: lab.bob.got("From the shell.")) and "still acts in your own team" in turn.new
+    assert "outside this team" in turn.new and "still acts in your own team" in turn.new, turn.new
     assert window.shows("belongs to the team globex, but this agent stays in lab"), window.screen
+    refused = lab.bob.run("send", "alice/client@desk", "From the former team.", "--wait=delivered")
+    assert refused.returncode and sees_only(lab.bob) and not lab.bob.got("From the shell.")
     for line in (
         "messaging --in globex inbox",
         "messaging --in nosuch inbox",

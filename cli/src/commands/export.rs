@@ -39,7 +39,7 @@ use manifest::ExportManifest;
 ///
 /// Exports your agents' received mail, their sent mail (unless `retention.sentText` is off), direct messages and
 /// channels, oldest first. Nothing is marked as read. manifest.json lists the size and SHA-256 of each file. Existing
-/// files are never overwritten, and a failed export leaves no files behind.
+/// files are never overwritten, git ignores the new ones, and a failed export leaves no files behind.
 ///
 /// Examples:
 ///   messaging export --format jsonl --to backup
@@ -135,6 +135,7 @@ impl ExportArgs {
         };
         // Create the manifest first, so that a name conflict fails before the export, not after it.
         let manifest_file = folder.create_file("manifest.json")?;
+        folder.hide_from_git()?;
         let mut manifest = ExportManifest::new(self.format.as_str(), context.screen.now, me);
         manifest.with = peer_filter.as_ref().map(ToString::to_string);
         manifest.since = since;
@@ -191,6 +192,7 @@ async fn download_attachments(
 ) -> Result<(), CliError> {
     for (id, files) in attached {
         let folder = save::SaveFolder::open(to)?.open_subfolder("files")?;
+        folder.open_subfolder(id.as_str())?.hide_from_git()?;
         for entry in
             save::plan_files(&A2aObject::of_parts(files.iter().map(|file| file.to_part().into())))?
         {

@@ -188,7 +188,8 @@ impl SaveFolder {
         saved.open_subfolder(id.as_str())
     }
 
-    fn hide_from_git(&self) -> Result<(), Error> {
+    /// Makes git ignore all of it, unless it has a `.gitignore` already.
+    pub fn hide_from_git(&self) -> Result<(), Error> {
         let (name, content) = disk::GIT_IGNORE;
         if self.handle.has(name) {
             return Ok(());

@@ -1,8 +1,8 @@
-//! Runs git's read-only plumbing, and finds programs outside the repository.
+//! Runs git's plumbing without hooks, and finds programs outside the repository.
 //! Spec: §11 "Shares", §11 "Answers"
 
 use std::ffi::{OsStr, OsString};
-use std::io::{self, Read as _, Seek as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -195,6 +195,37 @@ impl Repository {
     pub fn git_folder(&self) -> Result<String, RepositoryError> {
         let folder = self.root.join(self.run(&["rev-parse", "--git-common-dir"])?);
         Ok(files::real_folder(&folder)?.to_string_lossy().into_owned())
+    }
+
+    /// Makes git ignore files of this checkout, through `info/exclude`, so that no tracked file changes.
+    ///
+    /// Errors: git would still stage one, because it tracks that name or a `.gitignore` brings it back.
+    pub fn ignore(&self, paths: &[PathBuf]) -> Result<(), RepositoryError> {
+        let exclude = Path::new(&self.git_folder()?).join("info/exclude");
+        for path in paths {
+            let real = files::destination(path);
+            let relative = real.strip_prefix(&self.root).map_err(io::Error::other)?;
+            let name = relative.to_string_lossy().replace(std::path::MAIN_SEPARATOR, "/");
+            let list = ["ls-files", "--cached", "--others", "--exclude-standard", "--", &name];
+            if self.run(&list)?.is_empty() {
+                continue;
+            }
+
+            let escape = |sign: char| match sign {
+                '\n' | '\r' => "?".to_owned(),
+                '*' | '?' | '[' | '\\' | ' ' => format!("\\{sign}"),
+                _ => sign.to_string(),
+            };
+            let line = format!("\n/{}\n", String::from_iter(name.chars().map(escape)));
+            std::fs::create_dir_all(files::folder_of(&exclude))
+                .and_then(|()| std::fs::File::options().create(true).append(true).open(&exclude))
+                .and_then(|mut file| file.write_all(line.as_bytes()))
+                .with_path("write", &exclude)?;
+            if !self.run(&list)?.is_empty() {
+                return Err(io::Error::other(format!("git would still stage {name}")).into());
+            }
+        }
+        Ok(())
     }
 
     /// Counts the fetched commits that a branch lacks. Without an upstream, its namesake at `origin` counts.

@@ -1,4 +1,4 @@
-//! The files of an export. They are private, never overwrite anything, are hashed while written,
+//! The files of an export. They are private, hidden from git, never overwrite anything, are hashed while written,
 //! and are deleted if the export fails.
 
 use std::fs;
@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 use messaging_runtime::files::{self, IoResultExt as _, PathError};
+use messaging_worktree::repository::{Repository, RepositoryError};
 use sha2::{Digest as _, Sha256};
 
 use crate::error::CliError;
@@ -82,6 +83,24 @@ impl ExportFolder {
         })
     }
 
+    /// Makes git ignore the files that were created, also in a folder of the person's own.
+    pub(super) fn hide_from_git(&self) -> Result<(), CliError> {
+        let has_own_ignore_file = self.files.iter().any(|path| path.ends_with(files::GIT_IGNORE.0));
+        if has_own_ignore_file {
+            return Ok(());
+        }
+        match Repository::containing(&self.path).and_then(|around| around.ignore(&self.files)) {
+            Ok(()) | Err(RepositoryError::NotInRepository(_)) => Ok(()),
+            Err(error) => Err(CliError::usage(
+                format!(
+                    "cannot hide the export from git: {}",
+                    error.to_string().trim_end_matches('.')
+                ),
+                "choose a new folder with --to.",
+            )),
+        }
+    }
+
     /// Marks the export as complete, so that its files are not deleted on drop.
     pub(super) fn mark_complete(mut self) -> Result<(), CliError> {
         files::sync(&self.path).with_path("write", &self.path)?;
@@ -149,6 +168,31 @@ mod tests {
         assert_eq!(listed.bytes, 3);
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!((mode(&path), mode(&path.join("messages.jsonl"))), (0o700, 0o600));
+    }
+
+    #[test]
+    #[cfg(unix)]
+    fn git_stages_nothing_of_an_export() {
+        for (setup, is_possible) in [
+            ("mkdir \"$D\"", true),
+            ("mkdir \"$D\"; touch \"$D/guide\"", true),
+            ("mkdir \"$D\"; printf old > \"$D/.gitignore\"; rm -r .git/info", true),
+            ("mkdir \"$D\"; echo '!*.json' > \"$D/.gitignore\"", false),
+        ] {
+            let home = tempfile::tempdir().unwrap();
+            let sh = |script: &str| {
+                let mut shell = std::process::Command::new("sh");
+                shell.args(["-ec", script]).env("D", "my [docs]").current_dir(home.path());
+                String::from_utf8(shell.output().unwrap().stdout).unwrap()
+            };
+            let before = sh(&format!("git init -q; {setup}; git add -A; git ls-files -s"));
+
+            let mut folder = ExportFolder::open(&home.path().join("my [docs]")).unwrap();
+            folder.create_file("manifest.json").unwrap();
+            let exported = folder.hide_from_git().and_then(move |()| folder.mark_complete());
+            assert_eq!(exported.is_ok(), is_possible, "{setup}");
+            assert_eq!(sh("git add -A; git ls-files -s"), before, "{setup}");
+        }
     }
 
     #[test]

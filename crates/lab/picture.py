@@ -87,7 +87,7 @@ def record(lab: Lab) -> dict[str, list[str]]:
     terminal.type("stty cols 80; clear")
     terminal.type('messaging handoff bob "Refunds still fail."')
     command = rows(terminal, "messaging handoff", "messaging handoff")
-    panes["3. She hands him the conversation and her changes"] = command + rows(terminal, "Hand over to", "[s] send")
+    panes["3. She hands him the conversation and her changes"] = command + rows(terminal, "over to bob", "[s] send")
     return panes
 
 

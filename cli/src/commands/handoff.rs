@@ -1,7 +1,9 @@
 //! `messaging handoff`.
 //! Spec: §11 "Handoffs"
 
+mod boundary;
 mod recipient;
+mod review;
 
 use std::path::Path;
 
@@ -14,14 +16,13 @@ use messaging_worker::worktrees;
 use messaging_worktree::repository::Repository;
 
 use self::recipient::HandoffRecipient;
+use self::review::HandoffChoice;
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::handoff::conversation::{self, ChosenDialogue};
-use crate::handoff::preview::HandoffPreview;
-use crate::handoff::sending::{self, PreparedHandoff};
+use crate::handoff::sending::{self, HandoffSource, PreparedHandoff};
 use crate::handoff::{files as handoff_files, step_error};
 use crate::input::body::{self, TextPurpose};
-use crate::mail::answering::input::{UNKNOWN_KEY, ask_menu};
 use crate::mail::files;
 use crate::mail::mailbox::CliMailbox;
 use crate::mail::sending::forecast::DeliveryCaveats;
@@ -29,18 +30,17 @@ use crate::mail::sending::outcome::report_send;
 use crate::mail::sending::single_result;
 use crate::terminal::prompt;
 use crate::terminal::render::CliOutput;
-use crate::terminal::render::question::render_section;
-use crate::terminal::screen::OutputSettings;
 
 const DEFAULT_NOTE: &str = "Please continue this work.";
 
 /// Hand a conversation and its code to a colleague, or to your other computer
 ///
 /// Sends your newest Claude Code or Codex conversation in this checkout, with your unpushed commits and uncommitted
-/// changes. You see all of it first, and your checkout stays as it is. The recipient runs `messaging continue`.
+/// changes. You first see the conversation and the name of every file, and can leave uncommitted files behind. Your
+/// checkout stays as it is. The recipient runs `messaging continue`.
 ///
 /// The conversation has what you and the agent said, and the names of its edits and commands. Of the tools' results,
-/// only the end of the last test or build is sent. Ignored files stay behind.
+/// only the end of the last test or build is sent. Ignored files and new .env files stay behind.
 ///
 /// An agent can hand over only its own conversation. If that is for a colleague, it waits for `messaging allow`.
 ///
@@ -75,6 +75,7 @@ impl HandoffArgs {
                 "run it in the checkout that has the work.",
             )
         })?;
+        let closed_folders = boundary::find_closed_folders(context, repository.root())?;
         let recipient = HandoffRecipient::find(context, &self.to).await?;
         let may_skip_preview = context.globals.yes && recipient.is_own_confirmed_device;
         if !is_agent && !may_skip_preview && !prompt::can_ask() {
@@ -97,23 +98,22 @@ impl HandoffArgs {
         };
         let (_folder, bundle) = handoff_files::create_folder(context)?;
         let registry = worktrees(&context.socket_location()?);
-        let path = bundle.clone();
-        let text = note.clone();
-        let prepare =
-            run_blocking(move || sending::prepare(&registry, &repository, dialogue, &text, &path));
-        let prepared = context
-            .with_progress("collecting the work", prepare)
-            .await
-            .map_err(step_error("hand the work over"))?;
-        if prepared.manifest.dialogue.is_none()
+        let left_files = Vec::new();
+        let mut source =
+            HandoffSource { registry, repository, dialogue, note, left_files, closed_folders };
+        let mut prepared = prepare(context, &source, &bundle).await?;
+        if source.dialogue.is_none()
             && !self.no_conversation
             && !confirm_code_alone(context).await?
         {
             return Ok(not_sent());
         }
 
-        match (is_agent, prepared.findings.first()) {
-            (true, Some(finding)) if !recipient.is_own_person => {
+        let name = &recipient.name;
+        if is_agent {
+            if let Some(finding) = prepared.findings.first()
+                && !recipient.is_own_person
+            {
                 let why = format!(
                     "your person must hand this over, because it may have {}",
                     finding.what
@@ -121,16 +121,21 @@ impl HandoffArgs {
                 return Err(CliError::new(Code::Forbidden, why)
                     .with_remedy("ask them to run `messaging handoff NAME` in a terminal."));
             }
-            (true, _) => {}
-            (false, _)
-                if !review(context, &prepared, &note, &recipient.name, may_skip_preview)
-                    .await? =>
-            {
-                return Ok(not_sent());
+            context.print_to_stderr(&review::render_closed_folders(&prepared));
+        } else if may_skip_preview {
+            context.print_note(review::render(&prepared, &source.note, name).trim_end());
+        } else {
+            loop {
+                let is_first = source.left_files.is_empty();
+                match review::ask(context, &prepared, &source.note, name, is_first).await? {
+                    HandoffChoice::Send => break,
+                    HandoffChoice::Cancel => return Ok(not_sent()),
+                    HandoffChoice::Leave(paths) => source.left_files.extend(paths),
+                }
+                prepared = prepare(context, &source, &bundle).await?;
             }
-            (false, _) => {}
         }
-        send(context, &recipient, &prepared.manifest, note, &bundle).await
+        send(context, &recipient, &prepared.manifest, source.note, &bundle).await
     }
 
     async fn choose_dialogue(
@@ -164,35 +169,16 @@ async fn confirm_code_alone(context: &CliContext) -> Result<bool, CliError> {
     prompt::confirm(&format!("Send the code and the note alone, because {MISSING}.")).await
 }
 
-/// Shows what would leave, and returns whether the person sends it.
-async fn review(
+async fn prepare(
     context: &CliContext,
-    PreparedHandoff { manifest, work, findings }: &PreparedHandoff,
-    note: &str,
-    recipient: &str,
-    is_confirmed: bool,
-) -> Result<bool, CliError> {
-    let preview = HandoffPreview { manifest, note, contents: &work.contents };
-    let mut text = preview.render_for_sender(recipient);
-    for finding in findings {
-        text += &render_section(&OutputSettings::for_questions(), "Warning:", &finding.sentence);
-    }
-    if is_confirmed {
-        context.print_note(text.trim_end());
-        return Ok(true);
-    }
-
-    context.print_to_stderr(&text);
-    let send = if findings.is_empty() { "send" } else { "send anyway" };
-    let menu = format!("[s] {send}   [m] read all that leaves   [n] cancel");
-    loop {
-        match ask_menu(&menu).await?.unwrap_or_default().to_ascii_lowercase().as_str() {
-            "s" | "send" => return Ok(true),
-            "m" => preview.page(context, "You", work.patches()),
-            "" | "n" | "cancel" => return Ok(false),
-            _ => context.print_to_stderr(UNKNOWN_KEY),
-        }
-    }
+    source: &HandoffSource,
+    bundle: &Path,
+) -> Result<PreparedHandoff, CliError> {
+    let source = source.clone();
+    let bundle = bundle.to_owned();
+    let prepare = run_blocking(move || sending::prepare(source, &bundle));
+    let prepared = context.with_progress("collecting the work", prepare).await;
+    prepared.map_err(step_error("hand the work over"))
 }
 
 async fn send(

@@ -74,10 +74,16 @@ async fn send(team: &DemoTeam, shell: &DemoShell<'_>) -> Result<(), CliError> {
         is_cut: false,
         last_test: None,
     };
-    let registry = WorktreeRegistry::new(shell.home().join("worktrees"), Vec::new());
+    let source = sending::HandoffSource {
+        registry: WorktreeRegistry::new(shell.home().join("worktrees"), Vec::new()),
+        repository,
+        dialogue: Some(dialogue),
+        note: NOTE.to_owned(),
+        left_files: Vec::new(),
+        closed_folders: Vec::new(),
+    };
     let bundle = shell.home().join("work.bundle");
-    let prepared = sending::prepare(&registry, &repository, Some(dialogue), NOTE, &bundle)
-        .map_err(step_error("hand the work over"))?;
+    let prepared = sending::prepare(source, &bundle).map_err(step_error("hand the work over"))?;
 
     let place = Place::home(&shell.home().join("alice"));
     let outgoing = sending::files(&prepared.manifest, &bundle)?;

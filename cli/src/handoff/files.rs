@@ -11,6 +11,7 @@ use messaging_ipc::methods::consent::RequestText;
 use messaging_ipc::shapes::{A2aObject, Part};
 use messaging_runtime::files;
 use messaging_worktree::ReceivedBundle;
+use messaging_worktree::git::is_object_id;
 use tempfile::TempDir;
 
 use super::step_error;
@@ -21,6 +22,8 @@ use crate::error::CliError;
 pub(crate) struct HandoffFiles {
     pub(crate) note: String,
     pub(crate) manifest: HandoffManifest,
+    /// Whether the manifest's file has nothing that a preview would leave out.
+    pub(crate) has_plain_manifest: bool,
     pub(crate) bundle: ReceivedBundle,
     _folder: TempDir,
 }
@@ -58,13 +61,16 @@ impl HandoffFiles {
         let (folder, bundle) = create_folder(context)?;
         let parts = A2aObject::of_parts(content.files.iter().cloned().map(Part::into_value));
         crate::mail::files::save(context, folder.path(), &parts, sender).await?;
-        let manifest =
+        let bytes =
             fs::read(folder.path().join(MANIFEST_FILE)).map_err(step_error("read the handoff"))?;
+        // The parser's own message would quote the sender's text.
+        let manifest: HandoffManifest = serde_json::from_slice(&bytes)
+            .map_err(|_| damaged("this version cannot read its description"))?;
         Ok(Self {
             note: content.editable.clone().unwrap_or_default().as_untrusted().to_owned(),
-            // The parser's own message would quote the sender's text.
-            manifest: serde_json::from_slice(&manifest)
-                .map_err(|_| damaged("this version cannot read its description"))?,
+            has_plain_manifest: serde_json::json!(manifest).to_string().as_bytes() == bytes
+                && is_object_id(&manifest.root_commit),
+            manifest,
             bundle: ReceivedBundle::open(&bundle).map_err(|error| damaged(&error.to_string()))?,
             _folder: folder,
         })

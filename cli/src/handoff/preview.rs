@@ -7,8 +7,7 @@ use messaging_actions::handoff::HandoffManifest;
 use messaging_actions::text::{expand_tabs, safe_with_tabs};
 use messaging_core::peer_text::one_line;
 use messaging_ipc::methods::consent::RequestText;
-use messaging_transcripts::EntryKind;
-use messaging_worktree::{BundleContents, abbreviate_list};
+use messaging_worktree::{BundleContents, BundledChange, BundledFile, abbreviate_list};
 
 use super::files::HandoffFiles;
 use super::{clone, step_error};
@@ -16,12 +15,11 @@ use crate::context::CliContext;
 use crate::error::CliError;
 use crate::terminal::pager;
 use crate::terminal::render::question::render_section;
-use crate::terminal::render::{truncate_to_width, wrap_with_prefix};
+use crate::terminal::render::{safe_line, wrap_with_prefix};
 use crate::terminal::screen::OutputSettings;
 use crate::why::passages::read_catalog;
 
-/// How many of the sender's prompts are shown, and how many rows of the agent's last words.
-const PROMPTS: usize = 8;
+/// How many rows of the agent's last words the receiver is shown.
 const LAST_ROWS: usize = 8;
 
 pub(crate) struct HandoffPreview<'a> {
@@ -31,31 +29,42 @@ pub(crate) struct HandoffPreview<'a> {
 }
 
 impl HandoffPreview<'_> {
-    /// Renders the sender's own words and the one tool result that leaves, and then the summary.
-    pub(crate) fn render_for_sender(&self, recipient: &str) -> String {
-        let screen = OutputSettings::for_questions();
-        let mut text = String::new();
-        if let Some(dialogue) = &self.manifest.dialogue {
-            let typed = dialogue.steps.iter().filter(|step| step.kind.speaker() == "person");
-            let mut rows: Vec<_> = typed
-                .map(|step| {
-                    let mark = if step.kind == EntryKind::Pasted { "(pasted) " } else { "" };
-                    let row = format!("{mark}{}", one_line(&step.text, 400));
-                    truncate_to_width(&row, screen.columns().saturating_sub(3))
-                })
-                .collect();
-            let skipped = rows.len().saturating_sub(PROMPTS);
-            rows.splice(..skipped, (skipped > 0).then(|| format!("[{skipped} earlier]")));
-            if !rows.is_empty() {
-                text += &render_section(&screen, "You said:", &rows.join("\n"));
-            }
-            if let Some(test) = &dialogue.last_test {
-                let heading = format!("The end of the output of `{}`:", test.command);
-                text += &render_section(&screen, &heading, &expand_tabs(&test.output));
-            }
-        }
-        let rows = format!("Note: {}\n{}", one_line(self.note, 300), self.summary());
-        text + &render_section(&screen, &format!("Hand over to {recipient}:"), &rows)
+    /// Renders all of the conversation that leaves.
+    pub(crate) fn render_dialogue(&self) -> String {
+        let Some(dialogue) = &self.manifest.dialogue else { return String::new() };
+        let text = expand_tabs(&dialogue.to_text("You"));
+        render_section(&OutputSettings::for_questions(), "The conversation:", &text)
+    }
+
+    /// Renders all else that leaves, and names every file. The uncommitted ones are numbered, in the order of `files`.
+    pub(crate) fn render_for_sender(&self, recipient: &str, files: &[BundledFile]) -> String {
+        let Self { manifest, note, contents } = self;
+        let section = |heading: &str, rows: Vec<String>| match &rows[..] {
+            [] => String::new(),
+            _ => render_section(&OutputSettings::for_questions(), heading, &rows.join("\n")),
+        };
+        let safe_lines = |texts: &[String]| texts.iter().map(|text| safe_line(text)).collect();
+        let heading = format!("Hand {} over to {recipient}:", manifest.repository);
+        let summary = vec![
+            format!("Note: {}", expand_tabs(note).replace('\n', "\n  ")),
+            manifest.describe_dialogue(),
+            manifest.describe_code(contents),
+        ];
+        let with_password = files.iter().filter(|file| file.has_removed_password);
+        let warning = |file: &BundledFile| {
+            format!("A removed line of {} may have a password, which still leaves.", name_of(file))
+        };
+        [
+            section(&heading, summary),
+            section(
+                "Commits, whose full messages are not shown here:",
+                safe_lines(&contents.subjects),
+            ),
+            section("Files, whose contents are not shown here:", list_files(files)),
+            section("Left behind:", safe_lines(&manifest.left_behind)),
+            section("Warning:", with_password.map(warning).collect()),
+        ]
+        .concat()
     }
 
     /// Renders the note, the agent's last words and the summary, because the window will show none of them.
@@ -101,6 +110,35 @@ impl HandoffPreview<'_> {
     }
 }
 
+fn name_of(file: &BundledFile) -> String {
+    safe_line(&file.path.to_string_lossy())
+}
+
+fn list_files(files: &[BundledFile]) -> Vec<String> {
+    let mut numbers = 1..;
+    let describe = |file: &BundledFile| {
+        let number = if file.is_uncommitted { numbers.next() } else { None };
+        let number = number.map(|number: u32| number.to_string()).unwrap_or_default();
+        let change = match file.change {
+            BundledChange::New => "new",
+            BundledChange::OnlyInHistory => "history",
+            BundledChange::Changed => "changed",
+            BundledChange::Deleted => "deleted",
+        };
+        let remarks = [
+            file.is_uncommitted.then_some("uncommitted"),
+            match file.change {
+                BundledChange::OnlyInHistory => Some("deleted, but an earlier commit has it"),
+                _ => file.has_removed_lines.then_some("an earlier commit has removed lines"),
+            },
+        ];
+        let remarks = remarks.into_iter().flatten().collect::<Vec<_>>().join("; ");
+        let remarks = if remarks.is_empty() { remarks } else { format!(" ({remarks})") };
+        format!("{number:>2} {change:<7} {}{remarks}", name_of(file))
+    };
+    files.iter().map(describe).collect()
+}
+
 /// Shows a handoff that the person's agent wants to send, from the very files that would leave.
 pub(crate) async fn show_held(
     context: &CliContext,
@@ -109,6 +147,10 @@ pub(crate) async fn show_held(
     is_whole: bool,
 ) -> Result<(), CliError> {
     let files = HandoffFiles::download(context, content, "your agent").await?;
+    if !files.has_plain_manifest {
+        let why = io::Error::other("its description has text that `handoff` does not write");
+        return Err(step_error("show the handoff")(why));
+    }
     let clone = clone::find(context, &files, &read_catalog(&context.home()?)?).await?;
     let clone = clone
         .ok_or_else(|| step_error("show the handoff")(io::Error::other("no clone was chosen")))?;
@@ -118,7 +160,14 @@ pub(crate) async fn show_held(
     if is_whole {
         preview.page(context, "You", work.patches());
     } else {
-        context.print_to_stderr(&preview.render_for_sender(recipient));
+        let files = work.files().map_err(step_error("list the files of the handoff"))?;
+        context.print_to_stderr(&preview.render_dialogue());
+        context.print_to_stderr(&preview.render_for_sender(recipient, &files));
+        if files.iter().any(|file| file.is_uncommitted) {
+            context.print_to_stderr(
+                "To leave a file behind, discard this and run `messaging handoff` yourself.\n",
+            );
+        }
     }
     Ok(())
 }

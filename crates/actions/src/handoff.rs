@@ -64,7 +64,7 @@ impl HandoffManifest {
 
     /// Describes its code in one line.
     pub fn describe_code(&self, contents: &BundleContents) -> String {
-        let branch = self.branch.as_ref().map(|name| format!("Branch {}", one_line(name, 60)));
+        let branch = self.branch.as_ref().map(|name| format!("Branch {}", one_line(name, 300)));
         let commits = match contents.subjects.len() as u64 {
             0 => "no unpushed commits".to_owned(),
             count => count_with_noun(count, "unpushed commit"),

@@ -8,6 +8,7 @@
 
 mod detect;
 mod kinds;
+mod passwords;
 mod prefixed;
 mod redact;
 mod surroundings;
@@ -26,6 +27,7 @@ use crate::b64;
 use crate::code::Failure;
 
 pub use kinds::Kind;
+pub use passwords::{PasswordSource, find_passwords, redact_passwords};
 pub use redact::redact;
 
 /// A credential found in a field. Its `Display` is the error shown to the sender, which names the

@@ -9,6 +9,7 @@ mod passage;
 use std::io::Read;
 use std::ops::Range;
 
+use messaging_core::secrets::{PasswordSource, redact_passwords};
 use messaging_core::time::Ms;
 use messaging_share::{ShareHarness, redact_secrets};
 use serde::{Deserialize, Serialize};
@@ -100,7 +101,10 @@ impl EntryKind {
 impl DialogueEntry {
     /// A subagent's words are dropped, because its prompt is not the person's and its answer is a tool's result.
     pub(crate) fn of(at: Ms, event: TranscriptEvent, is_subagent: bool) -> Option<Self> {
-        let first_line = |text: &str| Some(shorten(text.trim().lines().next()?, COMMAND_BYTES));
+        let first_line = |text: &str| {
+            let line = redact_passwords(text.trim().lines().next()?, PasswordSource::Command);
+            Some(shorten(&line, COMMAND_BYTES))
+        };
         let (kind, text) = match event {
             TranscriptEvent::Edit(edit) => (EntryKind::Edit, edit.path),
             TranscriptEvent::Command(run) => {

@@ -9,6 +9,7 @@ pub(crate) mod collector;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use messaging_core::secrets::{PasswordSource, redact_passwords};
 use messaging_core::time::Ms;
 use messaging_runtime::files;
 use messaging_share::{ShareHarness, redact_secrets};
@@ -95,7 +96,11 @@ impl HandoffDialogue {
     ) -> Option<Self> {
         let (dialogue, collected) = dialogue::read_for_handoff(catalog, saved, root);
         let HandoffCollector { earlier, tests, .. } = collected;
-        let clean = |text: &str| redact_secrets(&collector::with_relative_paths(text, root));
+        let clean = |text: &str| {
+            // An agent quotes its commands, and a build echoes them.
+            let text = redact_secrets(&collector::with_relative_paths(text, root));
+            redact_passwords(&text, PasswordSource::Text)
+        };
 
         let earlier = earlier.map(|text| {
             let start = text.ceil_char_boundary(text.len().saturating_sub(EARLIER_BYTES));

@@ -55,9 +55,9 @@ pub use messaging_worktree::git::{
 };
 pub use messaging_worktree::{
     BundleContents, ChangedFile, ChangesByFile, CheckObserver, CheckOutcome, CheckState,
-    CommittedPush, GitRemote, MergeError, MergeOptions, MergeOutcome, MergePlan, PlannedWorktree,
-    PushFinding, PushOptions, PushPlan, PushedBranch, ReceivedPatch, RepositoryCache,
-    RequestDescription, SCRATCH_PREFIX, SUBJECT_LABEL, ShownCommit, WorkDiff,
+    CommittedPush, GitRemote, MergeError, MergeOptions, MergeOutcome, MergePlan, PatchExcerpt,
+    PlannedWorktree, PushFinding, PushOptions, PushPlan, PushedBranch, ReceivedPatch,
+    RepositoryCache, RequestDescription, SCRATCH_PREFIX, SUBJECT_LABEL, ShownCommit, WorkDiff,
     WorkerChangesRevision, Worktree, WorktreeBase, WorktreeMergeStatus, WorktreeRegistry,
     abbreviate_list, edit_text, is_worktree_record, repository_with_remotes, suggested_subject,
 };

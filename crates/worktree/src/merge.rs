@@ -8,6 +8,7 @@ pub(crate) mod conflicts;
 pub(crate) mod detection;
 mod edits;
 pub(crate) mod fast_forward;
+pub(crate) mod hidden_secrets;
 pub(crate) mod history;
 mod ignored_files;
 pub(crate) mod plan;
@@ -99,11 +100,13 @@ impl MergePlan {
         [vec![one_line(&action, 600)], self.risk_warnings()].concat().join(" ")
     }
 
-    /// Returns a terminal-safe sentence, if the commits may add a credential. Only the person's answer in a terminal
-    /// confirms that.
+    /// Returns a terminal-safe sentence, if the commits may add a credential, or hide a password or private text.
+    /// Only the person's answer in a terminal confirms that.
     #[must_use]
     pub fn credential_finding(&self) -> Option<String> {
-        warnings::sentence_with_names(warnings::CREDENTIAL, &self.credentials)
+        warnings::sentence_with_names(warnings::CREDENTIAL, &self.credentials).or_else(|| {
+            warnings::sentence_with_names(hidden_secrets::HIDDEN_SECRET, &self.hidden_secrets)
+        })
     }
 
     /// Creates the commits, checks them, and fast-forwards the person's branch to them. `is_confirmed` says that

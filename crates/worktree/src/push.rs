@@ -7,7 +7,7 @@ pub(crate) mod description;
 pub(crate) mod destination;
 pub(crate) mod leaks;
 mod lfs_copies;
-mod passwords;
+pub(crate) mod passwords;
 pub(crate) mod private_lines;
 pub(crate) mod private_settings;
 pub(crate) mod private_text;
@@ -18,7 +18,7 @@ mod remote_choice;
 pub(crate) mod summary;
 mod template;
 mod uncommitted_text;
-pub(crate) mod untracked_files;
+mod untracked_files;
 mod warnings;
 
 use std::collections::BTreeSet;

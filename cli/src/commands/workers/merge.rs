@@ -29,7 +29,8 @@ use crate::terminal::render::CliOutput;
 ///
 /// The commits are built outside your checkout, which then changes once, by a fast-forward. Your commit hooks and your
 /// check run once you confirm, or with --yes. If either fails, after a conflict, or if your uncommitted work is in the way,
-/// nothing changes. If the commits may add a credential, you must confirm that in a terminal, even with --yes.
+/// nothing changes. If the commits may add a credential, or an earlier one has a password that a later one removed, you
+/// must confirm that in a terminal, even with --yes.
 ///
 /// Examples:
 ///   messaging merge tests
@@ -219,7 +220,7 @@ async fn confirm_merge(
     if let Some(finding) = credential {
         let error_message = format!("{finding} The person must confirm the merge in a terminal");
         return Err(untrusted_cause_error(context, Code::Forbidden, name, &error_message).with_remedy(
-            "run the command in your own terminal, or have the credential taken out. --squash leaves out \
+            "run the command in your own terminal, or have the secret taken out. --squash leaves out \
              earlier commits, and -m replaces their messages.",
         ));
     }

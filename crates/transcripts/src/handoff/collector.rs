@@ -4,6 +4,7 @@
 use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use messaging_core::output;
+use messaging_core::secrets::{PasswordSource, redact_passwords};
 use messaging_share::redact_secrets;
 
 use super::TestOutput;
@@ -48,6 +49,7 @@ impl HandoffCollector {
                 // The status of a pipe is that of its filter, and would say that a failed test has passed.
                 run.exit_status.take_if(|_| run.text.contains(" | "));
                 let line = redact_secrets(run.text.lines().next().unwrap_or_default());
+                let line = redact_passwords(&line, PasswordSource::Command);
                 let command = line.chars().take(COMMAND_CHARS).collect();
                 self.tests.pop_if(|(last, _)| *last == turn);
                 self.tests.push((turn, TestOutput { command, output: end_of(&run.output) }));

@@ -82,3 +82,19 @@ fn the_handoff_that_began_a_conversation_is_kept_and_no_other_added_text() {
         }
     }
 }
+
+#[test]
+fn a_commands_password_is_removed_wherever_it_is_repeated() {
+    let line = "PGPASSWORD=swordfish make test";
+    let records = [
+        vec![claude("user", json!(format!("Run {line}")))],
+        claude_call("Bash", json!({"command": line}), &format!("+ {line}"), false),
+        claude_call("Bash", json!({"command": "mysql -pswordfish shop"}), "", false),
+        vec![claude("assistant", json!([{"type": "text", "text": format!("I ran `{line}`.")}]))],
+    ];
+    let text = read(&ComputerFixture::new(), ClaudeCode, &records.concat()).to_text("ada");
+    assert!(
+        !text.contains("swordfish") && text.matches("[redacted password]").count() == 6,
+        "{text}"
+    );
+}

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use messaging_core::ids::SessionName;
 use tempfile::TempDir;
 
-use super::{BundleContents, BundledCommits};
+use super::{BundleContents, BundledCommits, BundledFile};
 use crate::create::{base, setup};
 use crate::git::checkout::{GitCheckout, read_text};
 use crate::git::hooks::CommitHooks;
@@ -152,6 +152,11 @@ impl ReceivedBundle {
 }
 
 impl IncomingWork {
+    /// Lists every file that any commit changes, new ones first.
+    pub fn files(&self) -> io::Result<Vec<BundledFile>> {
+        self.bundled.files(&with_objects(&self.target, &self.objects))
+    }
+
     /// Returns each commit with its patch.
     pub fn patches(&self) -> io::Result<String> {
         self.bundled.patches(&with_objects(&self.target, &self.objects))

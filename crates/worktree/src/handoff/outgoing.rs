@@ -6,7 +6,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::{BundleContents, BundledCommits};
+use super::{BundleContents, BundledCommits, BundledFile};
 use crate::create::source_checkout;
 use crate::git::attributes::TreeAttributes;
 use crate::git::changes::{self, GitFileChange};
@@ -19,13 +19,16 @@ use crate::merge::{conflicts, warnings};
 use crate::push::leaks::{PublishedText, SearchGaps};
 use crate::push::private_lines::PrivateLines;
 use crate::push::private_settings::is_env_file;
-use crate::push::untracked_files;
 use crate::{PushFinding, WorktreeRegistry};
 
 /// What decides which files go into a bundle.
 pub struct BundleOptions<'a> {
     /// The files that stay behind in any folder, unless they are committed.
     pub private_names: &'a [String],
+    /// The files whose uncommitted changes the person has chosen to leave behind.
+    pub left_files: &'a [PathBuf],
+    /// The folders of the checkout that the recipient must learn nothing about.
+    pub closed_folders: &'a [PathBuf],
     /// The files that the agent has edited, relative to the checkout.
     pub edited: &'a [String],
     /// The limit for the uncommitted files together.
@@ -40,6 +43,8 @@ pub struct OutgoingWork {
     pub contents: BundleContents,
     /// The changed files whose contents will not be in the bundle.
     pub left_behind: Vec<String>,
+    /// The [closed folders](BundleOptions::closed_folders) that have changes. `left_behind` names none of their files.
+    pub closed_folders: BTreeSet<PathBuf>,
     target: MergeTarget,
     bundled: BundledCommits,
     commits: Vec<WorkerCommit>,
@@ -50,7 +55,8 @@ pub struct OutgoingWork {
 impl OutgoingWork {
     /// Stores the uncommitted files of the checkout around `cwd` as a commit that no branch has.
     ///
-    /// Errors: there is no repository or commit, a git command is unfinished, or the files are too large.
+    /// Errors: there is no repository or commit, a git command is unfinished, the files are too large, or an unpushed
+    /// commit changes a closed folder.
     pub fn collect(
         all: &WorktreeRegistry,
         cwd: &Path,
@@ -84,10 +90,13 @@ impl OutgoingWork {
                 Ok((git.run(["write-tree", "--missing-ok"])?, omitted))
             })?,
         };
+        let closed_folder_of =
+            |path: &Path| options.closed_folders.iter().find(|folder| path.starts_with(folder));
         let (private, shared): (Vec<_>, Vec<_>) =
             changes::between(&git, &head, &tree)?.into_iter().partition(|change| {
-                change.old.is_absent()
-                    && warnings::is_settings_path(&change.name(), options.private_names)
+                options.left_files.contains(&change.path)
+                    || closed_folder_of(&change.path).is_some()
+                    || (change.old.is_absent() && is_private(&change.name(), options.private_names))
             });
         if !private.is_empty() {
             tree = changes::apply_to_tree(&git, &head, &shared)?;
@@ -100,15 +109,26 @@ impl OutgoingWork {
         let bases: BTreeSet<_> = parents.filter(|id| !ids.contains(id)).cloned().collect();
         let bundled = BundledCommits { head, snapshot, bases: bases.into_iter().collect() };
         let changes = changes::of_listed_commits(&git, ids)?;
+        if let Some(folder) = changes.iter().find_map(|change| closed_folder_of(&change.path)) {
+            return Err(io::Error::other(format!(
+                "an unpushed commit changes {}, which does not belong to this team, and a commit cannot stay behind",
+                folder.display()
+            )));
+        }
 
         left_behind.extend(private.iter().map(GitFileChange::name));
         left_behind.extend(list_stored_elsewhere(&git, &tree, &changes)?);
         left_behind.extend(list_missing(&git, &tree, options.edited)?);
+        let closed = left_behind.iter().filter_map(|name| closed_folder_of(Path::new(name)));
+        let closed_folders = closed.cloned().collect();
+        left_behind.retain(|name| closed_folder_of(Path::new(name)).is_none());
+        let new_files = private.into_iter().filter(|change| change.old.is_absent());
         Ok(Self {
+            closed_folders,
             branch: git.branch_of("HEAD"),
             contents: bundled.describe(&git, &commits)?,
             left_behind: BTreeSet::from_iter(left_behind).into_iter().collect(),
-            private_files: private.into_iter().map(|change| change.path).collect(),
+            private_files: new_files.map(|change| change.path).collect(),
             target,
             bundled,
             commits,
@@ -120,6 +140,11 @@ impl OutgoingWork {
     pub fn root_commit(&self) -> io::Result<String> {
         let args = ["rev-list", "--first-parent", "--max-parents=0", &self.bundled.head, "--"];
         self.target.git().run(args)
+    }
+
+    /// Lists every file that any commit changes, new ones first.
+    pub fn files(&self) -> io::Result<Vec<BundledFile>> {
+        self.bundled.files(&self.target.git())
     }
 
     /// Returns each commit with its patch.
@@ -155,20 +180,8 @@ impl OutgoingWork {
         let checkout = &self.target.checkout;
         let gaps = &mut SearchGaps::default();
 
-        let args = ["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"];
-        let ignored = git.run_for_paths(args, &[])?.into_iter().chain(self.private_files.clone());
-        let mut private = Vec::new();
-        for path in untracked_files::list(checkout, &git, ignored, gaps)? {
-            let name = path.to_string_lossy().into_owned();
-            let search =
-                |file| PrivateLines::of_file(&name, file, &[], is_env_file(&name), &published);
-            let path = checkout.folder.join(path);
-            match path.is_file().then(|| fs::File::open(path).and_then(search)) {
-                Some(Ok(found)) => private.extend(found),
-                Some(Err(error)) => gaps.add_unreadable(name, &error),
-                None => {}
-            }
-        }
+        let more = self.private_files.clone();
+        let mut private = PrivateLines::of_ignored(checkout, &git, more, &published, gaps)?;
 
         let unknown =
             published.drop_public_text(&git, &self.bundled.bases, private.iter_mut().collect())?;
@@ -180,6 +193,13 @@ impl OutgoingWork {
         );
         Ok(published.word_findings(&unknown, &private, [copies], gaps))
     }
+}
+
+/// Whether a file stays behind until it is committed: a harness's settings, or a file such as `prod.env`.
+fn is_private(name: &str, private_names: &[String]) -> bool {
+    let file_name = name.rsplit('/').next().unwrap_or(name);
+    let is_template = ["example", "sample", "template"].iter().any(|word| file_name.contains(word));
+    warnings::is_settings_path(name, private_names) || (is_env_file(name) && !is_template)
 }
 
 /// Refuses files that are too large, before git spends minutes on compressing them.

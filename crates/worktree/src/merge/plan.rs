@@ -14,6 +14,7 @@ use crate::git::config::GitConfig;
 use crate::git::hooks::CommitHooks;
 use crate::git::target::MergeTarget;
 use crate::merge::fast_forward::{self, MergeLock};
+use crate::merge::hidden_secrets::{HIDDEN_SECRET, HiddenLines};
 use crate::merge::history::{self, CommitText, PlannedCommit, WorkerCommit};
 use crate::merge::scripts::{self, ChangedScripts};
 use crate::merge::stage::StageCheckout;
@@ -90,6 +91,8 @@ pub struct MergePlan {
     pub commands: Vec<String>,
     /// The files, and other places, to which the commits may add a credential.
     pub(crate) credentials: BTreeSet<String>,
+    /// The files in which only an earlier commit has a password or private text.
+    pub(crate) hidden_secrets: BTreeSet<String>,
     pub(crate) claimed: LockedWorktree,
     pub(crate) target: MergeTarget,
     pub(crate) options: MergeOptions,
@@ -153,6 +156,7 @@ impl Worktree {
             changed_scripts: Vec::new(),
             commands: Vec::new(),
             credentials: BTreeSet::new(),
+            hidden_secrets: BTreeSet::new(),
             reference: "HEAD".to_owned(),
             included: None,
             merged_parent: None,
@@ -420,7 +424,17 @@ impl MergePlan {
 
         if let Some(last) = steps.last() {
             let net_changes = changes::between(&git, &self.ours, &last.tree)?;
-            self.warnings.extend(warnings::content_outside_diff(&git, &net_changes, changes)?);
+            let hidden = HiddenLines::find(&git, &net_changes, changes)?;
+            self.warnings.extend(warnings::content_outside_diff(
+                &git,
+                &net_changes,
+                &hidden.files,
+            )?);
+            if self.purpose == PlanPurpose::Merge {
+                self.hidden_secrets = self.find_hidden_secrets(hidden)?;
+                self.warnings
+                    .extend(warnings::sentence_with_names(HIDDEN_SECRET, &self.hidden_secrets));
+            }
         }
         Ok(())
     }

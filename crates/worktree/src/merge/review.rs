@@ -8,6 +8,7 @@ use std::path::Path;
 use crate::git::checkout::GitCheckout;
 use crate::git::target::MergeTarget;
 use crate::git::{GitRunner, changes};
+use crate::merge::hidden_secrets::HiddenLines;
 use crate::merge::snapshot::SnapshotOmissions;
 use crate::merge::warnings;
 use crate::{LockedWorktree, Worktree};
@@ -96,8 +97,10 @@ impl Worktree {
         let head = self.head_reference();
         let progress = self.recorded_progress().unwrap_or_default();
         let history = changes::of_commit_range(git, &progress.rev_list_range(start, &head))?;
+        let whole = changes::between(git, start, now)?;
+        let hidden = HiddenLines::find(git, &whole, &history)?;
         let mut hidden_content_warnings =
-            warnings::content_outside_diff(git, &changes::between(git, start, now)?, &history)?;
+            warnings::content_outside_diff(git, &whole, &hidden.files)?;
 
         // One NUL byte, or an attribute, makes git hide the lines of a script too.
         let counts = git.list(COMPARE.into_iter().chain([

@@ -152,11 +152,11 @@ pub(crate) fn sentence_with_names(start: &str, names: &BTreeSet<String>) -> Opti
 }
 
 /// Names the content that would enter the history, and that a diff of `whole` does not show.
-/// `history` has the changes of each commit, oldest first.
+/// `hidden_files` have lines that only an earlier commit has.
 pub(crate) fn content_outside_diff(
     git: &GitRunner<'_>,
     whole: &[GitFileChange],
-    history: &[GitFileChange],
+    hidden_files: &BTreeSet<String>,
 ) -> io::Result<Vec<String>> {
     const POINTER_BYTES: usize = 1_024;
     let mut opaque_files = BTreeSet::new();
@@ -175,19 +175,21 @@ pub(crate) fn content_outside_diff(
     let findings = [
         (
             "Git LFS or git-crypt stores these files, so the diff does not show their content:",
-            opaque_files,
+            &opaque_files,
         ),
-        (history_warning, only_in_history(git, whole, history)?),
+        (history_warning, hidden_files),
     ];
     Ok(findings.iter().filter_map(|(start, names)| sentence_with_names(start, names)).collect())
 }
 
-/// Names the files of which a commit has a line that is neither in the first version nor in the last.
-fn only_in_history(
+/// Calls `visit` for each version of a file with lines that are neither in its first version nor in its last. It gets
+/// the file's name, those lines unless the version is too large to read, and the text of the first and last versions.
+pub(crate) fn for_each_hidden_version(
     git: &GitRunner<'_>,
     whole: &[GitFileChange],
     history: &[GitFileChange],
-) -> io::Result<BTreeSet<String>> {
+    mut visit: impl FnMut(&str, Option<&[&[u8]]>, &[u8]),
+) -> io::Result<()> {
     let final_entries: BTreeMap<_, _> =
         whole.iter().map(|change| (&change.path, &change.new)).collect();
     let mut changes_by_path = BTreeMap::<_, Vec<_>>::new();
@@ -217,21 +219,24 @@ fn only_in_history(
         }
     }
 
-    let mut file_names = BTreeSet::new();
     let mut current_path = None;
-    let mut shown_lines = BTreeSet::new();
+    let mut shown = Vec::new();
     blobs::read_each(git, &versions, |&(path, is_shown), text| {
         if current_path.replace(path) != Some(path) {
-            shown_lines.clear();
+            shown.clear();
         }
-        let mut lines = text.unwrap_or_default().split_inclusive(|byte| *byte == b'\n');
         if is_shown {
-            shown_lines.extend(lines.map(<[u8]>::to_vec));
-        } else if text.is_none() || lines.any(|line| !shown_lines.contains(line)) {
-            file_names.insert(path.to_string_lossy().into_owned());
+            shown.extend(text.unwrap_or_default());
+            return shown.push(b'\n');
         }
-    })?;
-    Ok(file_names)
+
+        let shown_lines: HashSet<_> = added_lines::lines(&shown).collect();
+        let is_hidden = |line: &&[u8]| !line.is_empty() && !shown_lines.contains(line);
+        let lines = text.map(|text| Vec::from_iter(added_lines::lines(text).filter(is_hidden)));
+        if lines.as_ref().is_none_or(|lines| !lines.is_empty()) {
+            visit(&path.to_string_lossy(), lines.as_deref(), &shown);
+        }
+    })
 }
 
 /// Lists the changes that write a file, each with its blob.

@@ -111,7 +111,7 @@ impl PublishedText {
         Ok(published)
     }
 
-    fn add(&mut self, place: &str, lines: Option<&[&[u8]]>) {
+    pub(crate) fn add(&mut self, place: &str, lines: Option<&[&[u8]]>) {
         self.credentials.add(place, lines);
         for line in lines.unwrap_or_default() {
             let positions = self.lines.entry(normalized(line)).or_default();

@@ -69,7 +69,7 @@ pub(crate) fn is_settings_file(path: &str) -> bool {
 }
 
 /// Decodes a file for a search. The end of a file in UTF-16 is also read as UTF-8, because a shell may have appended it.
-pub(super) fn searchable_text(bytes: &[u8]) -> String {
+pub(crate) fn searchable_text(bytes: &[u8]) -> String {
     let (text, _) = input::lossy_text(bytes);
     match bytes.iter().rposition(|byte| *byte == 0) {
         Some(last_nul) if input::has_byte_order_mark(bytes) => {

@@ -2,14 +2,17 @@
 //! Spec: §11 "Workers"
 
 use std::collections::{BTreeSet, HashSet};
+use std::fs::File;
 use std::io::{self, Read};
+use std::path::PathBuf;
 
 use crate::git::GitRunner;
 use crate::git::changes::GitFileChange;
+use crate::git::checkout::GitCheckout;
 use crate::merge::added_lines::{self, normalized};
-use crate::push::leaks::PublishedText;
-use crate::push::passwords;
+use crate::push::leaks::{PublishedText, SearchGaps};
 use crate::push::private_settings::{PrivateSettings, is_env_file};
+use crate::push::{passwords, untracked_files};
 
 /// The least text that counts as a copy of most lines.
 const LEAST_COPIED_BYTES: usize = 12;
@@ -97,6 +100,30 @@ impl PrivateLines {
         };
         found.extend(Self::new_if_published(lines, rule, published));
         Ok(found)
+    }
+
+    /// Reads the ignored files of a checkout, and `more` of its files.
+    pub(crate) fn of_ignored(
+        checkout: &GitCheckout,
+        git: &GitRunner<'_>,
+        more: impl IntoIterator<Item = PathBuf>,
+        published: &PublishedText,
+        gaps: &mut SearchGaps,
+    ) -> io::Result<Vec<Self>> {
+        let args = ["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"];
+        let ignored = git.run_for_paths(args, &[])?.into_iter().chain(more);
+        let mut private = Vec::new();
+        for path in untracked_files::list(checkout, git, ignored, gaps)? {
+            let name = path.to_string_lossy().into_owned();
+            let search = |file| Self::of_file(&name, file, &[], is_env_file(&name), published);
+            let path = checkout.folder.join(path);
+            match path.is_file().then(|| File::open(path).and_then(search)) {
+                Some(Ok(found)) => private.extend(found),
+                Some(Err(error)) => gaps.add_unreadable(name, &error),
+                None => {}
+            }
+        }
+        Ok(private)
     }
 
     /// Reads the file that a change leaves, which is too large to compare with its old version.

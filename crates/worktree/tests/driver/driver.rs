@@ -158,11 +158,17 @@ fn write_bundle(
     worktrees: &WorktreeRegistry,
     cwd: &Path,
     file: &Path,
-    edited: &[&str],
+    flags: &[&str],
 ) -> io::Result<Vec<u8>> {
+    let paths = |option| {
+        Vec::from_iter(flags.iter().filter_map(|flag| flag.strip_prefix(option)).map(PathBuf::from))
+    };
+    let edited = flags.iter().filter(|flag| !flag.starts_with("--"));
     let options = BundleOptions {
         private_names: &["CLAUDE.local.md".to_owned()],
-        edited: &Vec::from_iter(edited.iter().map(|name| (*name).to_owned())),
+        left_files: &paths("--leave="),
+        closed_folders: &paths("--closed="),
+        edited: &Vec::from_iter(edited.map(|name| (*name).to_owned())),
         max_bytes: 1 << 20,
     };
     let work = OutgoingWork::collect(worktrees, cwd, &options)?;
@@ -172,7 +178,7 @@ fn write_bundle(
     let findings = Vec::from_iter(findings.iter().map(|finding| &*finding.sentence)).join(" ");
     let shown = json!({
         "subjects": work.contents.subjects, "uncommitted": work.contents.uncommitted,
-        "left": work.left_behind, "findings": findings,
+        "left": work.left_behind, "closed": work.closed_folders, "findings": findings,
     });
     Ok(shown.to_string().into_bytes())
 }

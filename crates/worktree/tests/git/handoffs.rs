@@ -214,3 +214,23 @@ fn a_damaged_or_hostile_bundle_changes_nothing() {
         assert_eq!(colleagues_files(&shop), before, "{script}");
     }
 }
+
+#[test]
+fn chosen_files_env_files_and_closed_folders_stay_behind() {
+    let shop = with_colleague();
+    shop.sh(
+        "mkdir own; echo 1 > own/pushed; git add .; git commit -qm own; git push -q origin main
+        for F in a notes prod.env own/pushed own/new; do echo PRIVATE > $F; done
+        echo 1 | tee owner > .env.example",
+    );
+    let sent = shop.json("bundle h own/new --leave=a --leave=notes --closed=own --closed=idle");
+    assert_eq!(sent["uncommitted"], json!([".env.example", "owner"]));
+    assert_eq!(
+        [&sent["left"], &sent["closed"]],
+        [&json!(["a", "notes", "prod.env"]), &json!(["own"])]
+    );
+    assert!(!receive(&shop, "--fetch")["patches"].to_string().contains("PRIVATE"));
+
+    shop.sh("git add own; git commit -qm private");
+    shop.refuses("bundle h --closed=own", "an unpushed commit changes own");
+}

@@ -343,3 +343,30 @@ fn a_clone_with_reftable_merges_and_downloads_its_lfs_files() {
     shop.ok("clean w");
     assert_eq!(shop.sh("cat a; git show HEAD:a"), "both\nboth\n");
 }
+
+#[test]
+fn a_script_merges_no_secret_that_only_an_earlier_commit_has() {
+    for (file, line, is_secret) in [
+        ("db.py", "DB_PASSWORD = \"hunter22\"", true),
+        ("db.yml", "password: correct horse battery", true),
+        ("run.sh", "PGPASSWORD=swordfish psql", true),
+        ("db.rs", "connect(\"postgres://shop:swordfish@db\")", true),
+        ("notes.txt", "Ada earns 90,000 from March on.", true),
+        ("db.py", "password = read_password(1)", false),
+        ("notes.txt", "An early draft.", false),
+    ] {
+        let shop = GitRepoFixture::new();
+        shop.sh(
+            "echo private >> .git/info/exclude; echo 'Ada earns 90,000 from March on.' > private",
+        );
+        shop.work(
+            "w",
+            &format!("echo '{line}' > {file}; git add .; git commit -qm one; echo gone > {file}"),
+        );
+        if is_secret {
+            shop.refuses("merge w", &format!("which a later one removed, in {file}"));
+        }
+        shop.ok(if is_secret { "merge w --squash" } else { "merge w" });
+        assert_eq!(shop.sh("git log -p").contains(line), !is_secret, "{line}");
+    }
+}

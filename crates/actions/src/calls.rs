@@ -273,7 +273,7 @@ pub async fn send(
         &MessageDestination::Held(id) => {
             let text = check_limit(Str::new(text), "a message has 1 to 32,000 characters")?;
             answer_held(client, id, Answer::Once, Some(text)).await?;
-            Ok("Sent, with your changes.".to_owned())
+            Ok("Sent your text, and nothing else.".to_owned())
         }
         MessageDestination::Task(address) => {
             let send =

@@ -16,7 +16,7 @@ use crate::content::DisplayedBody;
 use crate::lossless_text::LosslessEscapedText;
 use crate::names::DisplayNames;
 use crate::worker_rows::StateTone;
-pub use held_message::{held_message, send_grant_hint};
+pub use held_message::{held_message, send_grant_hint, without_files};
 pub use request::RequestRecipient;
 pub use task::task_tone;
 

@@ -6,7 +6,7 @@
 //! [`feed`] follows the daemon and yields an [`overview`]; [`local`] adds what only files and git know. [`needs`] finds
 //! what waits for the person, [`worker_rows`] lists the workers, [`content`] loads one conversation or task, and [`watch`] turns changes into events.
 //! [`detail`] describes a request, a prompt, a task or an agent, with its choices. [`exchange`] says who wrote a message, what it
-//! answers, and what a reply to it is. [`search`] finds messages.
+//! answers, and what a reply to it is. [`search`] finds messages. [`held_text`] adds its files to the text of a held message.
 //! # Doing
 //! [`action`] lists the actions. [`calls`] performs those that need only the daemon, [`workers`] those that need a
 //! process, and [`review`], [`merge`] and [`pull_request`] those on an ended worker. A risky one first returns its
@@ -30,6 +30,7 @@ pub mod exchange;
 pub mod feed;
 mod forge;
 pub mod handoff;
+pub mod held_text;
 pub mod local;
 pub mod lossless_text;
 pub mod merge;

@@ -12,7 +12,7 @@ use messaging_core::task::TaskState;
 use messaging_core::time::Ms;
 use messaging_ipc::call::{self, Call};
 use messaging_ipc::methods::activity::{Approvals, Attention};
-use messaging_ipc::methods::consent::{GetRequest, ListRequests, RequestText};
+use messaging_ipc::methods::consent::{ListRequests, RequestText};
 use messaging_ipc::methods::conv::ListConversations;
 use messaging_ipc::methods::exchange::ExchangeState;
 use messaging_ipc::methods::notice::{Counts, ListNotices};
@@ -30,6 +30,7 @@ use messaging_worker::offer::OfferConfig;
 use messaging_worker::{WorkerAwaitingReview, WorkerRunRecord};
 
 use crate::content::ConversationRef;
+use crate::held_text;
 use crate::local::LocalOverviewSource;
 use crate::names::DisplayNames;
 use crate::namesakes::WorkerNamesakes;
@@ -127,7 +128,7 @@ impl DeviceOverview {
             Self::read_core(client, fetch_status(client), ListAgents::ALL, &[]).await?;
         overview.requests = vec![request.clone()];
         if let RequestView::Message(held) | RequestView::Task(held) = request {
-            let whole = client.call::<call::RequestGet>(&GetRequest { id: held.id }).await?;
+            let whole = held_text::read(client, held.id).await?;
             overview.request_texts.insert(held.id, whole);
         }
 
@@ -175,7 +176,7 @@ impl DeviceOverview {
             exchanges.filter(|open| open.answerable && open.state == ExchangeState::WithPerson);
         for id in held.map(RequestView::id).chain(questions.map(|question| question.id)) {
             // It may have been answered meanwhile.
-            if let Ok(whole) = client.call::<call::RequestGet>(&GetRequest { id }).await {
+            if let Ok(whole) = held_text::read(client, id).await {
                 overview.request_texts.insert(id, whole);
             }
         }

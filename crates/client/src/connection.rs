@@ -45,6 +45,7 @@ type Pending = Arc<Mutex<Waiting>>;
 /// One connection. Clones share it; it ends when the last is dropped.
 #[derive(Clone, Debug)]
 pub struct Client {
+    place: Place,
     hello: Hello,
     requests: mpsc::Sender<Vec<u8>>,
     pending: Pending,
@@ -97,7 +98,7 @@ impl Client {
         patience: Duration,
     ) -> Result<(Self, Events), ClientError> {
         let (hello, stream, lines) = open(place, socket, patience.min(HELLO_TIMEOUT)).await?;
-        Ok(Self::serve(hello.admit().map_err(ClientError::Mismatch)?, stream, lines))
+        Ok(Self::serve(place, hello.admit().map_err(ClientError::Mismatch)?, stream, lines))
     }
 
     /// Connects to a daemon of any version. This is only for a wait that began before an upgrade, and must go on.
@@ -108,11 +109,11 @@ impl Client {
         socket: Socket,
     ) -> Result<(Self, Events), ClientError> {
         let (hello, stream, lines) = open(place, socket, HELLO_TIMEOUT).await?;
-        Ok(Self::serve(hello, stream, lines))
+        Ok(Self::serve(place, hello, stream, lines))
     }
 
     /// Starts the tasks that write and read a connection.
-    fn serve(hello: Hello, stream: LocalStream, lines: Lines) -> (Self, Events) {
+    fn serve(place: &Place, hello: Hello, stream: LocalStream, lines: Lines) -> (Self, Events) {
         let (read, write) = stream.into_split();
         let (requests, outgoing) = mpsc::channel(IN_FLIGHT);
         let (told, events) = mpsc::channel(EVENTS);
@@ -126,7 +127,15 @@ impl Client {
             reader.abort();
             fail_pending_calls(&pending_calls);
         });
-        (Self { hello, requests, pending, timeout: CALL_TIMEOUT }, Events { events })
+        (
+            Self { place: place.clone(), hello, requests, pending, timeout: CALL_TIMEOUT },
+            Events { events },
+        )
+    }
+
+    /// Returns where its daemon is, which the functions of [`files`](crate::files) need.
+    pub fn place(&self) -> &Place {
+        &self.place
     }
 
     /// Sets the timeout for calls made through this handle.

@@ -122,7 +122,8 @@ fn describe_inline_file(name: Option<&str>, base64: &str) -> String {
 }
 
 /// Whether an id is a ULID, or has the form in which our SCP server numbers messages and threads.
-fn is_generated_id(id: &str) -> bool {
+#[must_use]
+pub fn is_generated_id(id: &str) -> bool {
     let scp = id
         .strip_prefix("msg_")
         .or(id.strip_prefix("thr_"))

@@ -467,6 +467,8 @@ impl TuiApp {
     fn keep_declined_text(&mut self, act: UserAction) {
         if matches!(act, UserAction::Review(WorkerReviewStep::Restart { .. })) {
             self.handle_failure(act, "the worker was not started again");
+        } else if let UserAction::Send(to, text) = act {
+            self.restore_draft(InputBoxPurpose::Write(to), &text);
         }
     }
 

@@ -22,7 +22,7 @@ const SMALLEST: (u16, u16) = (40, 12);
 /// The minimum terminal width at which the first view gives its lists half of the screen.
 const WIDE: u16 = 110;
 /// The most rows that the input box grows to.
-const INPUT_ROWS: usize = 6;
+pub(crate) const INPUT_ROWS: usize = 6;
 
 const HELP: [(&str, &str); 20] = [
     ("1-4  Tab", "Change the view"),

@@ -394,13 +394,17 @@ function confirm(button, name = "") {
   dialogField = label && name
   field("reason").oninput = () => unsent.save({ field: name, text: field("reason").value, label, open: view })
   $("question").textContent = button.confirm ?? ""
-  $("reason-label").textContent = button.input ?? ""
+  const isEarlierEdit = button.text && unsent.draft(name)
+  $("reason-label").textContent = isEarlierEdit ? "Your earlier edit" : (button.input ?? "")
   $("reason-label").hidden = $("reason").hidden = !button.input
   $("yes").textContent = ["Write an answer", "Edit"].includes(button.label) ? "Send" : button.label
   $("yes").className = button.tone
   field("reason").value = label && (unsent.draft(name)?.text ?? button.text ?? "")
   dialog.returnValue = ""
   dialog.showModal()
+  // All of a text that the person did not type just now is above the button that sends it.
+  field("reason").style.height = ""
+  if (field("reason").value) field("reason").style.height = `${field("reason").scrollHeight + 2}px`
   return new Promise((resolve) => {
     dialog.onclose = () => {
       dialogField = ""
@@ -409,12 +413,25 @@ function confirm(button, name = "") {
   })
 }
 
+const SEND_ORIGINAL = { label: "Send the original", tone: "bad", confirm: "This sends the original, without your edit." }
+
+/**
+ * Whether an action sends a held message of which the page also shows an edit.
+ *
+ * @param {object} action
+ */
+function hasUnsentEdit(action) {
+  const name = "sendHeld" in action && JSON.stringify({ editHeld: action.sendHeld })
+  return [...unsent.drafts(), ...unsent.outbox()].some((typed) => typed.field === name)
+}
+
 /** @type {import("./draw.js").Press} */
 async function press(button, element) {
   const { action, input } = button
   if (element.ariaDisabled || !action) return
   const name = JSON.stringify(action)
   const view = open
+  if (hasUnsentEdit(action) && (await confirm(SEND_ORIGINAL)) === null) return render()
   const text = button.confirm ? await confirm(button, name) : ""
   if (text === null) return render()
   if (text && input) return send({ field: name, text, label: input, open: view }, action)

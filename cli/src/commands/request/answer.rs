@@ -338,7 +338,7 @@ async fn answer_held(
         held.show(context);
         // Without a terminal, this fails unless --yes was given.
         context.confirm("Send this message.").await?;
-        return held.send(context, None).await;
+        return held.send(context).await;
     }
 
     if asks {

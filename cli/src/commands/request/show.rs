@@ -6,10 +6,9 @@ use std::path::PathBuf;
 
 use clap_complete::ArgValueCompleter;
 use messaging_actions::detail::ItemDetail;
+use messaging_actions::held_text;
 use messaging_actions::overview::DeviceOverview;
 use messaging_core::jcs;
-use messaging_ipc::call;
-use messaging_ipc::methods::consent::GetRequest;
 use messaging_ipc::shapes::RequestView;
 
 use crate::context::{CliContext, DaemonLink};
@@ -89,8 +88,7 @@ pub(super) async fn report_request(
     let mut document = jcs::to_value(request).unwrap_or_default();
     let mut content = None;
     if let RequestView::Message(held) | RequestView::Task(held) = request {
-        let whole =
-            content.insert(link.call::<call::RequestGet>(&GetRequest { id: held.id }).await?);
+        let whole = content.insert(held_text::read(link.borrow(), held.id).await?);
         document["text"] = whole.text.as_untrusted().into();
         if let Some(question) = &whole.question {
             document["question"] = question.as_untrusted().into();

@@ -4,15 +4,15 @@
 use std::borrow::Borrow as _;
 use std::path::Path;
 
-use messaging_actions::copy;
-use messaging_actions::detail::{held_message, send_grant_hint};
+use messaging_actions::detail::{held_message, send_grant_hint, without_files};
+use messaging_actions::{copy, held_text};
 use messaging_core::code::Code;
 use messaging_core::ids::Ulid;
 use messaging_core::peer_text::PeerText;
 use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::call;
 use messaging_ipc::methods::answer::AnswerText;
-use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, GetRequest, RequestText};
+use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, RequestText};
 use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
 
 use super::input::{self, UNKNOWN_KEY};
@@ -57,7 +57,7 @@ impl HeldMessage {
         let Some(summary) = request.as_ref().and_then(held_message).cloned() else {
             return Ok(None);
         };
-        let content = link.call::<call::RequestGet>(&GetRequest { id: summary.id }).await?;
+        let content = held_text::read(link.borrow(), summary.id).await?;
         let recipient = summary.hold.outgoing_to.clone().unwrap_or_default().one_line(usize::MAX);
         Ok(Some(Self { summary, content, recipient }))
     }
@@ -109,36 +109,64 @@ impl HeldMessage {
         })
     }
 
+    /// Returns the text with which an edit starts, if the message can be edited.
+    fn original_text(&self) -> Option<&str> {
+        let text = self.content.editable.as_ref().map(PeerText::as_untrusted);
+        text.filter(|text| !text.is_empty() && !self.is_handoff())
+    }
+
+    fn render_menu(&self, is_edited: bool) -> String {
+        let can_edit = self.original_text().is_some();
+        let has_files = !self.content.files.is_empty() && !is_edited;
+        let choices = [
+            Some(if is_edited { "[s] send this edit" } else { "[s] send" }),
+            can_edit.then_some("[e] edit"),
+            is_edited.then_some("[o] go back to the original"),
+            (can_edit && has_files).then_some("[d] drop the files"),
+            self.content.task.map(|_| "[c] ask for a change"),
+            self.is_handoff().then_some("[m] read all of it"),
+            has_files.then_some("[f] save the files"),
+        ];
+        let choices: Vec<_> = choices.into_iter().flatten().collect();
+        let gap = if choices.len() > 2 { "\n" } else { "   " };
+        format!("{}{gap}[x] discard   [Enter] later", choices.join("   "))
+    }
+
     /// Shows it until the person decides. An edit that is not sent is offered again the next time.
     pub(crate) async fn review(&self, context: &CliContext) -> Result<HeldDecision, CliError> {
-        let original = self.content.editable.as_ref().map_or("", PeerText::as_untrusted);
+        let original = self.original_text();
         let kept = UnsentAnswer::of(&context.socket_location()?, self.id());
-        let mut edit =
-            kept.as_ref().and_then(UnsentAnswer::load).map(|text| input::sendable_text(&text));
-        let menu = [
-            Some("[s] send"),
-            (!original.is_empty()).then_some("[e] edit"),
-            self.content.task.map(|_| "[c] ask for a change"),
-            self.content.handoff.then_some("[m] read all of it"),
-            (!self.content.files.is_empty()).then_some("[f] save the files"),
-        ];
-        let menu = menu.into_iter().flatten().collect::<Vec<_>>().join("   ");
-        let is_long = self.content.handoff || self.content.task.is_some();
-        let menu = menu + if is_long { "\n" } else { "   " } + "[x] discard   [Enter] later";
+        let earlier = original.and(kept.as_ref()).and_then(UnsentAnswer::load);
+        let mut edit = earlier.map(|text| input::sendable_text(&text));
+        let replace_edit = |edit: &mut Option<String>, text: Option<String>| {
+            match (&kept, &text) {
+                (Some(kept), Some(text)) => drop(kept.save(text)),
+                (Some(kept), None) => kept.delete(),
+                (None, _) => {}
+            }
+            if text.is_none() {
+                self.show(context);
+            }
+            *edit = text;
+        };
 
         self.show(context);
         if self.is_handoff() {
             self.show_handoff(context, false).await?;
         }
+        if edit.is_some() {
+            context.print_to_stderr("An earlier edit of this message was not sent.\n");
+        }
         let decision = loop {
             if let Some(text) = &edit {
-                let heading = format!("In place of that text, {} gets yours:", self.recipient);
+                let files = without_files(&self.content);
+                let heading = format!("{} gets only this edit{files}:", self.recipient);
                 input::show_outgoing_text(context, &heading, text);
             }
-            let typed = input::ask_menu(&menu).await?.unwrap_or_default();
-            match typed.to_ascii_lowercase().as_str() {
+            let typed = input::ask_menu(&self.render_menu(edit.is_some())).await?;
+            match typed.unwrap_or_default().to_ascii_lowercase().as_str() {
                 "" | "later" => return Ok(HeldDecision::Later(self.report_later())),
-                "s" | "send" => match self.send(context, edit.clone()).await {
+                "s" | "send" => match self.release(context, edit.clone()).await {
                     // The members of a channel have changed, or the message is gone.
                     Err(fault) if matches!(fault.code, Code::InvalidState | Code::NotFound) => {
                         return Err(explain_kept_edit(fault, edit.and(kept)));
@@ -146,18 +174,18 @@ impl HeldMessage {
                     Err(fault) => input::report(context, "Sending failed", &fault.message),
                     Ok(output) => break HeldDecision::Sent(output),
                 },
-                "e" | "edit" if !original.is_empty() => {
-                    let text = input::edit(context, edit.as_deref().unwrap_or(original))?;
-                    edit = Some(input::sendable_text(&text))
-                        .filter(|text| text.trim() != original.trim());
-                    match (&kept, &edit) {
-                        (Some(kept), Some(text)) => drop(kept.save(text)),
-                        (Some(kept), None) => kept.delete(),
-                        (None, _) => {}
+                "e" | "edit" if original.is_some() => {
+                    let before = edit.as_deref().or(original).unwrap_or_default();
+                    let text = input::sendable_text(&input::edit(context, before)?);
+                    let is_edit = edit.is_some() || text != input::sendable_text(before);
+                    if !is_edit {
+                        context.print_to_stderr("Nothing was changed. This is the original.\n");
                     }
-                    if edit.is_none() {
-                        self.show(context);
-                    }
+                    replace_edit(&mut edit, is_edit.then_some(text));
+                }
+                "o" if edit.is_some() => replace_edit(&mut edit, None),
+                "d" if edit.is_none() && original.is_some() && !self.content.files.is_empty() => {
+                    replace_edit(&mut edit, original.map(input::sendable_text));
                 }
                 "c" if self.content.task.is_some() => match self.ask_for_change(context).await {
                     Ok(Some(output)) => break HeldDecision::Later(output),
@@ -207,8 +235,20 @@ impl HeldMessage {
         )))
     }
 
-    /// Sends it, with `edit` in place of its text.
-    pub(crate) async fn send(
+    /// Sends it as it was written. Errors: the person has begun an edit, which they may expect to leave.
+    pub(crate) async fn send(&self, context: &CliContext) -> Result<CliOutput, CliError> {
+        let kept = UnsentAnswer::of(&context.socket_location()?, self.id());
+        if self.original_text().and(kept).is_some_and(|kept| kept.load().is_some()) {
+            let remedy =
+                format!("run `messaging allow {}` in a terminal, without --yes.", self.id());
+            let why = "this message has an edit that was not sent, so choose between the two";
+            return Err(CliError::new(Code::InvalidState, why).with_remedy(remedy));
+        }
+        self.release(context, None).await
+    }
+
+    /// Sends it, or else only `edit`.
+    async fn release(
         &self,
         context: &CliContext,
         edit: Option<String>,

@@ -33,6 +33,15 @@ pub fn send_grant_hint(held: &HeldAsk) -> Option<String> {
     })
 }
 
+/// Ends the heading of an edit, which leaves the message's files behind.
+pub fn without_files(content: &RequestText) -> &'static str {
+    match content.files.len() {
+        0 => "",
+        1 => ", without the file",
+        _ => ", without the files",
+    }
+}
+
 impl ItemDetail {
     pub(super) fn of_held_message(held: &HeldAsk, content: Option<&RequestText>) -> Self {
         let cause = held.hold.cause;
@@ -91,8 +100,9 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
             Some(asked) => {
                 reply_heading(MessageRole::Question, &recipient, &summarise(asked.as_untrusted()))
             }
-            None => format!("Send this to {recipient} instead"),
+            None => format!("Send only this to {recipient}"),
         };
+        let heading = format!("{heading}{}", without_files(content));
         DetailChoice::new("edit", action, format!("allow {id}")).with_question(heading)
     });
     let save = (!content.files.is_empty()).then(|| {

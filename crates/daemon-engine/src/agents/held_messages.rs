@@ -8,8 +8,11 @@ use messaging_core::ids::{SessionAddress, Ulid};
 use messaging_core::limits::TTL_MS;
 use messaging_core::task::TaskState;
 use messaging_ipc::methods::held::HeldOutcome;
-use messaging_ipc::scalars::List;
-use messaging_ipc::shapes::{Content, HeldAsk, HoldReasons, Part, RequestView};
+use messaging_ipc::methods::msg::Send;
+use messaging_ipc::methods::task::{ArtifactParam, Update};
+use messaging_ipc::readable::is_generated_id;
+use messaging_ipc::scalars::{List, Metadata};
+use messaging_ipc::shapes::{Content, HeldAsk, HoldReasons, Part, REPLY_EXTENSION, RequestView};
 use messaging_store::StoreError;
 use serde_json::{Value, json};
 
@@ -69,40 +72,58 @@ impl HeldCall {
         self.parts().filter(is_file).cloned().collect()
     }
 
-    /// Returns the text that [`Self::replace_text`] would replace.
+    /// Returns the text with which an edit starts: that of every text part.
     pub(crate) fn editable_text(&self) -> String {
-        let parts = match self {
-            Self::Send(send) => &send.parts[..],
-            Self::TaskUpdate(update) => match (&update.message, &update.artifact) {
-                (Some(message), _) => &message[..],
-                (None, Some(artifact)) => &artifact.parts[..],
-                (None, None) => &[],
-            },
-            Self::TaskUpdates(_) => &[],
-            Self::Draft { text, .. } => return text.clone(),
-        };
-        parts.iter().filter_map(text_of).collect::<Vec<_>>().join("\n")
+        match self {
+            Self::Send(_) | Self::TaskUpdate(_) => {
+                self.parts().filter_map(text_of).collect::<Vec<_>>().join("\n")
+            }
+            Self::TaskUpdates(_) => String::new(),
+            Self::Draft { text, .. } => text.clone(),
+        }
     }
 
-    /// Puts the person's text in place of the agent's, and keeps the files. Returns false if the call has no text.
-    pub(crate) fn replace_text(&mut self, new: &str) -> bool {
-        let parts = match self {
-            Self::Send(send) => &mut send.parts,
-            Self::TaskUpdate(update) => match (&mut update.message, &mut update.artifact) {
-                (Some(message), _) => message,
-                (None, Some(artifact)) => &mut artifact.parts,
-                (None, None) => return false,
-            },
-            Self::TaskUpdates(_) => return false,
-            Self::Draft { text, .. } => {
-                new.clone_into(text);
-                return true;
+    /// Returns the call that sends only the person's text, or `None` for a worker's result, which cannot be edited.
+    ///
+    /// It is built from what says where the call goes, so a parameter that is added later stays behind too.
+    pub(crate) fn with_only_text(&self, text: &str) -> Option<Self> {
+        let parts = List::new(vec![Part::text(text)]).ok()?;
+        Some(match self {
+            Self::Send(send) => Self::Send(Box::new(Send {
+                kind: send.kind,
+                task_id: send.task_id,
+                reply_to: send.reply_to,
+                wake: send.wake,
+                on_behalf_of: send.on_behalf_of.clone(),
+                context_id: send.context_id.clone().filter(|id| is_generated_id(id.as_str())),
+                message_id: send.message_id.clone().filter(|id| is_generated_id(id.as_str())),
+                metadata: send.metadata.as_ref().and_then(request_for_reply),
+                ..Send::new(send.key.clone(), send.to.clone(), parts)
+            })),
+            Self::TaskUpdate(update) => {
+                let is_artifact = update.message.is_none() && update.artifact.is_some();
+                let artifact = is_artifact.then(|| ArtifactParam {
+                    artifact_id: None,
+                    name: None,
+                    description: None,
+                    parts: parts.clone(),
+                    metadata: None,
+                    extensions: None,
+                });
+                Self::TaskUpdate(Box::new(Update {
+                    key: update.key.clone(),
+                    task_id: update.task_id,
+                    state: update.state,
+                    message: (!is_artifact).then_some(parts),
+                    artifact,
+                    append: false,
+                    last_chunk: None,
+                    metadata: None,
+                }))
             }
-        };
-        let files = parts.iter().filter(|part| text_of(part).is_none()).cloned();
-        List::new([Part::text(new)].into_iter().chain(files).collect())
-            .map(|edited| *parts = edited)
-            .is_ok()
+            Self::TaskUpdates(_) => return None,
+            Self::Draft { basis, .. } => Self::Draft { text: text.to_owned(), basis: *basis },
+        })
     }
 
     fn parts(&self) -> impl Iterator<Item = &Part> {
@@ -143,6 +164,13 @@ impl HeldCall {
         message["parts"] = json!(self.parts().collect::<Vec<_>>());
         message
     }
+}
+
+/// Reduces a message's metadata to the flag that asks for a reply.
+fn request_for_reply(metadata: &Metadata) -> Option<Metadata> {
+    let required = metadata.members().get(REPLY_EXTENSION)?["required"].as_bool()?;
+    let flag = (REPLY_EXTENSION.to_owned(), json!({"required": required}));
+    Metadata::parse([flag].into_iter().collect()).ok()
 }
 
 fn text_of(part: &Part) -> Option<&str> {

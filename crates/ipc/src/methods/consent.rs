@@ -123,7 +123,7 @@ pub struct AnswerRequest {
     /// With `once`, first removes the passages that the judge proposed. It excludes `all` and `act`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub redacted: bool,
-    /// With `once`, sends this in place of the text of a held message. Its files stay.
+    /// With `once`, sends only this in place of a held message. Its files, data and metadata stay behind.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<crate::methods::answer::AnswerText>,
 }
@@ -298,7 +298,7 @@ pub struct RequestText {
     /// The harness's id of the conversation that its agent has, or had last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub conversation: Option<String>,
-    /// For a held message, the part of `text` that an edit replaces. For a handoff, its note.
+    /// For a held message, its text parts, with which an edit starts. For a handoff, its note.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub editable: Option<PeerText>,
     /// For a held message, the text of the request that it answers.

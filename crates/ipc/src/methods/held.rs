@@ -31,7 +31,7 @@ pub enum ModelRun {
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum HeldOutcome {
-    /// The person changed its text, and sent that.
+    /// The person sent a text of their own, and nothing else of the message.
     Edited,
     /// The person did not send it.
     Discarded,

@@ -226,8 +226,35 @@ def test_an_edited_message_whose_response_is_lost_counts_as_sent(lab):
     desk.finish(desk.agent.use(desk.prompt("Tell Alice."), "send", to="alice", text="It is 8080."))
 
     phone.drop_actions(after_arrival=True)
-    write_reply(phone, "It is 8080.", "Edit", "Send this to alice instead", "It is 9443.")
+    write_reply(phone, "It is 8080.", "Edit", "Send only this to alice", "It is 9443.")
     phone.wait_for_drop()
     phone.stop_dropping()
-    phone.shows("Sent, with your changes.")
+    phone.shows("Sent your text, and nothing else.")
     assert is_settled(phone) and until(lambda: received(lab.alice)) == [("It is 9443.", "")]
+
+
+@pytest.mark.long
+def test_an_abandoned_edit_is_not_taken_for_the_original_and_a_small_file_is_shown(lab):
+    desk = Desk(lab, ClaudeCode)
+    lab.bob.restore_defaults(lab.alice)
+    phone = paired_phone(lab.bob)
+    (lab.bob.work / "note.txt").write_text("The password is hunter2.")
+    (lab.bob.work / "dump.sql").write_text("insert\n" * 100_000)
+    files = [{"path": str(lab.bob.work / name)} for name in ("note.txt", "dump.sql")]
+    text = "It is 8080." + "\nA line." * 9
+    desk.finish(desk.agent.use(desk.prompt("Tell Alice."), "send", to="alice", text=text, files=files))
+    phone.shows("The password is hunter2.")
+    phone.shows("not shown, because it is too large: dump.sql")
+
+    phone.tap_on_card("It is 8080.", "Edit")
+    assert phone.run("return page.innerText('#question')") == "Send only this to alice, without the files"
+    assert phone.run("return page.$eval('#reason', (box) => box.scrollHeight <= box.clientHeight)")
+    phone.type("Your", "I cannot share that.")
+    phone.tap("Go back")
+    phone.tap_on_card("It is 8080.", "Send")
+    phone.shows("This sends the original, without your edit.")
+    phone.tap("Go back")
+    phone.tap_on_card("It is 8080.", "Edit")
+    phone.shows("Your earlier edit")
+    phone.run("await page.tap('#yes')")
+    assert until(lambda: lab.alice.got("I cannot share that.")) and not lab.alice.got("note.txt")

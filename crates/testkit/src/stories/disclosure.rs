@@ -11,9 +11,6 @@ use super::{ADA, DESK, SETTLE_MS, Story, elements};
 use crate::markers::{self, Marker};
 use crate::world::TappedOutput;
 
-/// The fields that an edit replaces.
-const EDITED_FIELDS: [&str; 3] = ["text", "parts-text-text", "message-text-text"];
-
 #[derive(Default)]
 pub(super) struct Disclosures {
     /// What each number stands for, and whether a standing yes covered that call.
@@ -105,8 +102,8 @@ impl Story {
         let listed = self.waiting_requests().into_iter().find(|request| request["id"] == *id);
         let listed = listed.unwrap_or_default();
         let text = self.team.must(DESK, "request.get", json!({"id": id}))["text"].take();
-        let mut shown = markers::find(&json!([listed["agent"], listed["hold"], text]).to_string());
-        shown.retain(|(_, field)| edit.is_none() || !EDITED_FIELDS.contains(&field.as_str()));
+        let text = edit.is_none().then_some(text);
+        let shown = markers::find(&json!([listed["agent"], listed["hold"], text]).to_string());
 
         let mut answer = json!({"id": id, "answer": "once"});
         if let Some(text) = edit {

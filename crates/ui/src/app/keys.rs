@@ -3,9 +3,10 @@
 use messaging_actions::action::{AttachmentSource, MessageDestination, UserAction};
 use messaging_actions::content::LoadedContent;
 use messaging_actions::review::WorkerReviewStep;
-use messaging_actions::text::safe_with_tabs;
+use messaging_actions::text::{safe_with_tabs, wrap_with_prefix};
 use messaging_actions::{permission, wording};
-use messaging_core::ids::SessionName;
+use messaging_core::ids::{SessionName, Ulid};
+use messaging_core::peer_text::one_line;
 use messaging_core::time::Now;
 use ratatui::crossterm::event::{
     Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers, MouseEvent, MouseEventKind,
@@ -13,6 +14,7 @@ use ratatui::crossterm::event::{
 
 use super::{TuiApp, TuiInputMode};
 use crate::bindings::{self, InputBoxPurpose, KeyAction};
+use crate::draw::INPUT_ROWS;
 use crate::editor::LineEditorOutcome;
 use crate::lists::{TuiRowSubject, TuiTab};
 use crate::theme::{DIM, WARN};
@@ -20,6 +22,8 @@ use crate::theme::{DIM, WARN};
 /// How long action keys are ignored after the selection moved by itself. A key within that time was meant for the row
 /// that was selected before.
 const SETTLE_MS: u64 = 500;
+/// The columns of the input box in a narrow terminal.
+const NARROW_BOX: usize = 56;
 /// The lines that one notch of the wheel scrolls.
 const WHEEL: isize = 3;
 
@@ -183,9 +187,14 @@ impl TuiApp {
                 {
                     question = format!("{question}\n{}", permission::input_reminder(approval));
                 }
+                if let UserAction::SendHeld(id) = act
+                    && self.has_unsent_edit(id)
+                {
+                    question = format!("This is the original, without your edit. {question}");
+                }
                 self.mode = TuiInputMode::Confirm { question, act, is_drawn: false }
             }
-            KeyAction::Type(title, purpose) => {
+            KeyAction::Type(mut title, purpose) => {
                 self.new_name = None;
                 let mut editor = Box::new(self.take_draft(&purpose));
                 match purpose {
@@ -197,11 +206,12 @@ impl TuiApp {
                         editor.restore_text(&format!("messaging-{id}"));
                     }
                     InputBoxPurpose::Write(MessageDestination::Held(id)) if editor.is_empty() => {
-                        let content =
-                            self.overview.as_ref().and_then(|all| all.request_texts.get(&id));
-                        if let Some(text) = content.and_then(|content| content.editable.as_ref()) {
-                            editor.restore_text(&safe_with_tabs(text.as_untrusted()));
-                        }
+                        editor.restore_text(&self.original_text(id));
+                    }
+                    InputBoxPurpose::Write(MessageDestination::Held(id))
+                        if editor.text() != self.original_text(id) =>
+                    {
+                        title = format!("Your earlier edit. {title}");
                     }
                     InputBoxPurpose::Write(_)
                         if matches!(self.shown, Some(TuiRowSubject::Thread(..))) =>
@@ -213,6 +223,19 @@ impl TuiApp {
                 self.mode = TuiInputMode::Input { title, purpose, editor };
             }
         }
+    }
+
+    /// Returns the text with which the edit of a held message starts.
+    fn original_text(&self, id: Ulid) -> String {
+        let content = self.overview.as_ref().and_then(|all| all.request_texts.get(&id));
+        let text = content.and_then(|content| content.editable.as_ref());
+        text.map(|text| safe_with_tabs(text.as_untrusted())).unwrap_or_default()
+    }
+
+    fn has_unsent_edit(&self, id: Ulid) -> bool {
+        let edit = InputBoxPurpose::Write(MessageDestination::Held(id));
+        let mut drafts = self.drafts.iter().filter(|(purpose, _)| *purpose == edit);
+        drafts.any(|(_, editor)| editor.text() != self.original_text(id))
     }
 
     /// Handles a key while a question is open.
@@ -300,6 +323,18 @@ impl TuiApp {
             }
             (Some(LineEditorOutcome::Line(text)), InputBoxPurpose::Continue(name)) => {
                 return self.run(UserAction::Review(WorkerReviewStep::Write(name, text)));
+            }
+            // The agent's words may be in the rows that the box has scrolled away.
+            (
+                Some(LineEditorOutcome::Line(text)),
+                InputBoxPurpose::Write(to @ MessageDestination::Held(_)),
+            ) if wrap_with_prefix(NARROW_BOX, "", "", &text).len() > INPUT_ROWS => {
+                let question = format!(
+                    "Your edit may be longer than the box. Send all of it, from \"{}\" on.",
+                    one_line(&text, 60)
+                );
+                let act = UserAction::Send(to, text);
+                return self.mode = TuiInputMode::Confirm { question, act, is_drawn: false };
             }
             (
                 Some(LineEditorOutcome::Line(text)),

@@ -57,3 +57,27 @@ fn files_of_a_held_message_can_be_saved() {
     let save = UserAction::Save(AttachmentSource::Held(id(2)), format!("messaging-{}", id(2)));
     assert_eq!(screen.press("s<enter>"), [save]);
 }
+
+#[test]
+fn abandoned_edit_and_original_are_told_apart() {
+    let mut screen = show_held(json!({}), json!({"files": [{"url": "https://example.org/a"}]}));
+    screen.press("<enter>e");
+    assert!(screen.text().contains("without the file"), "{}", screen.text());
+    screen.press("<esc>o");
+    assert!(!screen.text().contains("without your edit"), "{}", screen.text());
+
+    screen.press("ne No.<esc>o");
+    assert!(screen.text().contains("the original, without your edit"), "{}", screen.text());
+    screen.press("ne");
+    assert!(screen.text().contains("Your earlier edit"), "{}", screen.text());
+}
+
+#[test]
+fn edit_that_is_longer_than_its_box_is_confirmed_and_not_lost() {
+    let text = format!("hunter2{}", "\nA line.".repeat(9));
+    let mut screen = show_held(json!({}), json!({"editable": text}));
+    assert_eq!(screen.press("<enter>e!<enter>"), []);
+    assert!(screen.text().contains("hunter2"), "{}", screen.text());
+    let edit = UserAction::Send(MessageDestination::Held(id(2)), text + "!");
+    assert_eq!(screen.press("ne<enter>y"), [edit]);
+}

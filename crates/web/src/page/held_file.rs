@@ -4,17 +4,16 @@
 use std::io;
 
 use messaging_actions::calls::ActionError;
+use messaging_actions::held_text::file_name;
 use messaging_actions::overview::DeviceOverview;
 use messaging_actions::workers::run_blocking;
 use messaging_client::{Client, Place, files};
 use messaging_core::b64;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
-use messaging_core::peer_text::one_line;
 use messaging_ipc::call;
 use messaging_ipc::methods::consent::GetRequest;
-use messaging_ipc::shapes::{Content, Part};
-use serde_json::Value;
+use messaging_ipc::shapes::Content;
 
 use super::{WebAction, WebActionResponse, WebButton, WebColorTone};
 
@@ -28,10 +27,6 @@ pub(super) fn buttons(overview: &DeviceOverview, id: Ulid) -> impl Iterator<Item
         let label = format!("Open {}", file_name(part));
         WebButton::new(&label, WebAction::HeldFile(id, index), WebColorTone::Plain)
     })
-}
-
-fn file_name(part: &Part) -> String {
-    one_line(part.members().get("filename").and_then(Value::as_str).unwrap_or("file"), 255)
 }
 
 /// Reads one file from the daemon.

@@ -119,8 +119,8 @@ fn check_caller(
     Err(CallError::refused(Code::Forbidden, words))
 }
 
-/// Sends a message that the person has seen, with their own `text` if they have edited it. One that fails keeps
-/// waiting, so that its text is not lost.
+/// Sends a message that the person has seen, or else only their own `text`. One that fails keeps waiting, so that
+/// its text is not lost.
 pub(in crate::handlers) fn release(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
@@ -130,9 +130,13 @@ pub(in crate::handlers) fn release(
 ) -> CallResult<()> {
     let mut held_call = held_sends::call(cx.tx, &held.id)?;
     check_channel_unchanged(engine, cx, &mut held, &held_call)?;
-    let edit = text.filter(|text| *text != held_call.editable_text());
-    if edit.is_some_and(|text| !held_call.replace_text(text)) {
-        return Err(CallError::refused(Code::InvalidRequest, "this message has no text to edit"));
+    let mut is_edited = false;
+    if let Some(text) = text {
+        let edited = held_call.with_only_text(text).ok_or_else(|| {
+            CallError::refused(Code::InvalidRequest, "a worker's result cannot be edited")
+        })?;
+        is_edited = edited.readable_text() != held_call.readable_text();
+        held_call = edited;
     }
 
     let request = request_to_settle(&held, &held_call);
@@ -143,7 +147,7 @@ pub(in crate::handlers) fn release(
         engine.presence.mark_changed();
     }
     subscriptions::emit_agent_event(&engine.ipc, cx, &held.agent);
-    if edit.is_some() {
+    if is_edited {
         held_messages::finish(cx, held, HeldOutcome::Edited, Some(&held_call))?;
     } else {
         held_sends::delete(cx.tx, &held.id)?;

@@ -4,6 +4,7 @@
 mod confirming;
 mod drafts;
 mod folders;
+mod edits;
 mod permissions;
 mod requests;
 mod tasks;

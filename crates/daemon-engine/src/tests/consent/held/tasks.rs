@@ -6,7 +6,7 @@ use super::{CONN, ConsentFixture, SECRET, TestSessionHandle};
 
 impl ConsentFixture {
     /// Hands a task of Alice's to Bob's agent, and returns its id.
-    fn hand_over_task(&mut self) -> Value {
+    pub(super) fn hand_over_task(&mut self) -> Value {
         let (request, task) = self.asks("Fix it.");
         self.as_bob("request.answer", json!({"id": request, "answer": "once", "act": true}))
             .unwrap();
@@ -23,7 +23,7 @@ impl ConsentFixture {
         self.as_agent("task.update", report).unwrap()["held"].take()
     }
 
-    fn state_at_alice(&mut self, task: &Value) -> String {
+    pub(super) fn state_at_alice(&mut self, task: &Value) -> String {
         let record = self.engines.ask(&self.alice, "task.get", json!({"taskId": task})).unwrap();
         record["task"]["status"]["state"].as_str().unwrap().replace("TASK_STATE_", "")
     }

@@ -58,6 +58,7 @@ mod secrets;
 // Needs `setsid`, `unshare`, and a copy of /bin/sh that keeps its new name.
 #[cfg(target_os = "linux")]
 mod shells;
+mod shown;
 mod statuses;
 mod stress;
 mod tasks;

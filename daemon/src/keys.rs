@@ -128,8 +128,12 @@ fn migrate_with(
     to: Option<KeychainChoice>,
 ) -> Result<Value, DaemonStartError> {
     let (mut store, identity) = IdentityStore::open(home, keychain, None)?;
-    let missing_error = Failure::new(Code::NoIdentity, "the file does not exist");
-    let identity = identity.ok_or(DaemonStartError::Identity(missing_error))?;
+    let identity = identity.ok_or_else(|| match store.pointer() {
+        Some(_) => KeychainError::NotFound.into(),
+        None => {
+            DaemonStartError::Identity(Failure::new(Code::NoIdentity, "the file does not exist"))
+        }
+    })?;
     let shared_item = store.pointer().filter(|old| !old.belongs_to(home.root())).cloned();
     let needs_move =
         shared_item.is_some() || store.pointer().map(|pointer| &pointer.choice) != to.as_ref();
@@ -171,7 +175,8 @@ impl<K: KeychainBackend> IdentityStore<K> {
     /// Reads the identity, and deletes any item left by an interrupted save.
     ///
     /// Errors: [`DaemonStartError::NotPrivate`] and [`DaemonStartError::Identity`] for the file. [`DaemonStartError::Keychain`] if the file is a
-    /// pointer and its keys cannot be read: that is never reported as "no identity", which would invite new keys.
+    /// pointer and its keys cannot be read: that is not reported as "no identity", which would invite new keys. The exception
+    /// is a keychain that was reset, in a home with a database. That knows its device, so it reports `keys_missing`.
     fn open(
         home: &DaemonHome,
         keychain: K,
@@ -183,12 +188,22 @@ impl<K: KeychainBackend> IdentityStore<K> {
                 (KeyStorageLocation::InFile(*identity.machine()), Some(*identity))
             }
             Some(IdentityFileContents::Pointer(pointer)) => {
-                let (pointer, identity) = read_pointed_keys(home, &keychain, *pointer)?;
-                if pointer.belongs_to(home.root()) {
-                    // A failure is harmless here: the next save deletes that item first.
-                    let _ = keychain.delete(&pointer.other_item());
+                match read_pointed_keys(home, &keychain, (*pointer).clone()) {
+                    // The file stays, so the keys are found again if the keychain is restored.
+                    Err(DaemonStartError::Keychain(KeychainError::NotFound))
+                        if home.store_path().exists() =>
+                    {
+                        (KeyStorageLocation::InKeychain(*pointer), None)
+                    }
+                    Err(error) => return Err(error),
+                    Ok((pointer, identity)) => {
+                        if pointer.belongs_to(home.root()) {
+                            // A failure is harmless here: the next save deletes that item first.
+                            let _ = keychain.delete(&pointer.other_item());
+                        }
+                        (KeyStorageLocation::InKeychain(pointer), Some(identity))
+                    }
                 }
-                (KeyStorageLocation::InKeychain(pointer), Some(identity))
             }
         };
         Ok((Self { home: home.clone(), keychain, for_new, held }, identity))

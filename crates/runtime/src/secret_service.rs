@@ -53,6 +53,15 @@ impl DefaultCollection {
     }
 }
 
+/// Whether any collection has an item, even a locked one. Returns `None` if the service does not answer.
+#[must_use]
+pub fn has_item(service: &str, account: &str) -> Option<bool> {
+    // JSON is also valid as the text form of a D-Bus dictionary.
+    let attributes = serde_json::json!({"service": service, "account": account}).to_string();
+    let answer = call_dbus(SERVICE, &["org.freedesktop.Secret.Service.SearchItems", &attributes])?;
+    Some(answer.contains("objectpath"))
+}
+
 /// Whether the default collection is a GNOME keyring without a password, whose file is plain text.
 /// The service does not tell, so this reads the start of that file.
 #[must_use]

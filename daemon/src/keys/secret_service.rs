@@ -7,7 +7,7 @@
 use std::process::Command;
 use std::time::Duration;
 
-use messaging_runtime::secret_service::{DefaultCollection, SECRET_TOOL, bus_address};
+use messaging_runtime::secret_service::{DefaultCollection, SECRET_TOOL, bus_address, has_item};
 use zeroize::Zeroizing;
 
 use super::keychain::{KeychainBackend, KeychainError, run_program};
@@ -57,7 +57,17 @@ impl KeychainBackend for SecretService {
     }
 
     fn read(&self, item: &KeychainItemPointer) -> Result<Zeroizing<Vec<u8>>, KeychainError> {
-        self.run(&["lookup"], item, "")
+        let read = self.run(&["lookup"], item, "");
+        if !matches!(read, Err(KeychainError::NotFound | KeychainError::NotLasting)) {
+            return read;
+        }
+        // A reset may leave no default collection, and the item may be in another one that is locked.
+        match (has_item(&item.service, &item.account), read) {
+            (None, _) => Err(KeychainError::NoService),
+            (Some(false), _) => Err(KeychainError::NotFound),
+            (Some(true), Err(KeychainError::NotFound)) => Err(KeychainError::Locked),
+            (Some(true), read) => read,
+        }
     }
 
     fn delete(&self, item: &KeychainItemPointer) -> Result<(), KeychainError> {

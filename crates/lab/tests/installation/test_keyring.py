@@ -94,6 +94,30 @@ def test_keys_move_to_the_keyring_and_back_and_a_locked_one_makes_no_new_keys(la
     assert migrate(bob, "file").returncode == 0 and key_of(bob) == key and keyring.count() == 0
 
 
+def test_after_a_reset_of_the_keyring_the_history_opens_and_doctor_says_how_to_join_again(lab):
+    bob = lab.bob
+    keyring, folder = Keyring(bob), bob.home / ".local/share/keyrings"
+    bob.cli("send", "alice", "earlier words")
+    bob.cli("daemon", "stop", "--yes")
+    assert migrate(bob, "keychain").returncode == 0
+    pointer = identity(bob)
+    folder.rename(bob.home / "old")
+    keyring.log_in()
+
+    bob.cli("daemon", "start")
+    report = bob.run("doctor").stdout
+    assert "keyring_reset" in report and "join again" in report and "ok    keys" not in report, report
+    assert "earlier words" in bob.run("chat", "alice").stdout
+    bob.run("init", "--yes")
+    assert identity(bob) == pointer and keyring.count() == 0
+
+    shutil.rmtree(folder, ignore_errors=True)
+    (bob.home / "old").rename(folder)
+    keyring.log_in()
+    bob.cli("daemon", "restart", "--yes")
+    assert lab.alice.mail("bob/cli", "found again") and bob.got("found again")
+
+
 @pytest.mark.parametrize(
     ("change", "flags", "cause"),
     [

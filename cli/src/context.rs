@@ -4,7 +4,7 @@
 use std::borrow::{Borrow, Cow};
 use std::io::Write as _;
 use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use messaging_actions::names::DisplayNames;
@@ -12,6 +12,7 @@ use messaging_client::{Client, ClientError, Events, Place, Socket};
 use messaging_core::{jcs, json, peer_text};
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::call::{self, Call};
+use messaging_ipc::error::Reason;
 use messaging_ipc::hello::Mismatch;
 use messaging_ipc::methods::Method;
 use messaging_ipc::methods::activity::Approvals;
@@ -25,6 +26,7 @@ use crate::computer::control;
 use crate::error::CliError;
 use crate::invocation::access;
 use crate::invocation::environment::CliEnvironment;
+use crate::invocation::evidence::{self, CallerEvidence};
 use crate::invocation::globals::GlobalArgs;
 use crate::remedy;
 use crate::teams::ChosenTeam;
@@ -48,6 +50,8 @@ pub(crate) struct CliContext {
     pub(crate) environment: CliEnvironment,
     /// The properties of stdout.
     pub(crate) screen: OutputSettings,
+    /// What the command has learnt about its caller. Copies of the context share it.
+    pub(crate) evidence: Arc<CallerEvidence>,
     caller: OnceLock<ProcessCallerKind>,
     team: OnceLock<Result<Option<ChosenTeam>, CliError>>,
     /// Set once the command has lost its daemon during a wait. The wait goes on with whichever version comes back.
@@ -65,6 +69,7 @@ impl CliContext {
             globals,
             environment,
             screen,
+            evidence: Arc::default(),
             caller: OnceLock::new(),
             team: OnceLock::new(),
             has_lost_daemon: OnceLock::new(),
@@ -224,6 +229,10 @@ impl CliContext {
         }
         let (client, events) = connected?;
         let client = client.with_timeout(self.timeout() + patience);
+        if self.evidence.has_answered() {
+            // A refusal shows at the first call that needs the person.
+            Box::pin(evidence::confirm(self, &client)).await;
+        }
         Ok(DaemonLink { context: self, client, in_directory: OnceCell::new(), events })
     }
 
@@ -481,13 +490,16 @@ impl DaemonLink<'_> {
         params: Value,
     ) -> Result<Value, CliError> {
         access::check_call_access(self.context, method)?;
-        let call = self.client.call_json(method, params);
+        let call =
+            || self.run_timed(method.name(), what, self.client.call_json(method, params.clone()));
 
         // The box keeps this large future out of every command's own.
-        let result = Box::pin(self.run_timed(method.name(), what, call)).await;
+        let result = Box::pin(self.call_with_evidence(Some(method), call)).await;
         result.map_err(|fault| match remedy::for_method(method, fault.code) {
-            Some(remedy) => fault.with_remedy(remedy),
-            None => fault,
+            Some(remedy) if fault.reason() != Some(Reason::NeedsPerson) => {
+                fault.with_remedy(remedy)
+            }
+            _ => fault,
         })
     }
 
@@ -498,10 +510,40 @@ impl DaemonLink<'_> {
         params: Value,
         grant: Option<String>,
     ) -> Result<Value, CliError> {
-        if let Some(known) = Method::parse(method) {
+        let known = Method::parse(method);
+        if let Some(known) = known {
             access::check_call_access(self.context, known)?;
         }
-        self.run_timed(method, method, self.client.call_raw(method, Some(params), grant)).await
+        let call = || {
+            let call = self.client.call_raw(method, Some(params.clone()), grant.clone());
+            self.run_timed(method, method, call)
+        };
+        self.call_with_evidence(known, call).await
+    }
+
+    /// Makes a call, and gives the daemon evidence of the person if it refuses or holds the call for lack of that.
+    async fn call_with_evidence<F: Future<Output = Result<Value, CliError>>>(
+        &self,
+        method: Option<Method>,
+        call: impl Fn() -> F,
+    ) -> Result<Value, CliError> {
+        let mut result = call().await;
+        if result.as_ref().is_err_and(|fault| fault.reason() == Some(Reason::NeedsPerson))
+            && self.confirm_person().await
+        {
+            result = call().await;
+        }
+
+        let mut result = result?;
+        if let Some(method) = method {
+            evidence::release_own_messages(self.context, &self.client, method, &mut result).await?;
+        }
+        Ok(result)
+    }
+
+    /// Does [`evidence::confirm`] on this connection.
+    pub(crate) async fn confirm_person(&self) -> bool {
+        evidence::confirm(self.context, &self.client).await
     }
 
     async fn run_timed<T, E: Into<CliError>>(

@@ -271,7 +271,7 @@ fn remedy_for_reason(error: &ClientError) -> Option<&'static str> {
             "stop working on it, and send nothing more about it."
         }
         Some(Reason::TeamMoving) => FINISH_THE_MOVE,
-        Some(Reason::AgentsShell) => OWN_TERMINAL,
+        Some(Reason::AgentsShell | Reason::NeedsPerson) => OWN_TERMINAL,
         Some(Reason::AdminsOnly) => "ask a team admin; `messaging team list` shows the admins.",
         Some(Reason::LastAdmin) => {
             "make another device an admin first, with `messaging team role`."

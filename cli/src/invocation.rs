@@ -4,4 +4,5 @@
 pub(crate) mod access;
 pub(crate) mod environment;
 pub(crate) mod event_loop;
+pub(crate) mod evidence;
 pub(crate) mod globals;

@@ -13,7 +13,7 @@ use crate::context::CliContext;
 use crate::error::{CliError, ErrorFormat};
 use crate::exit::CliExitCode;
 use crate::help::reference::SiblingProgramsFn;
-use crate::invocation::access;
+use crate::invocation::evidence;
 use crate::teams::{folders, lookup, others, own_name, require_team, with_team_option};
 use crate::terminal::render::CliOutput;
 use crate::usage;
@@ -61,7 +61,6 @@ pub(crate) fn check(context: &CliContext, command: &str) -> Result<(), CliError>
             return Err(CliError::new(Code::Forbidden, "only the person can choose a team")
                 .with_remedy("omit --in."));
         }
-        access::require_person(context)?;
     }
     if context.team()?.is_some() && context.caller().is_agent() && !WITHOUT_TEAM.contains(&command)
     {
@@ -79,7 +78,7 @@ pub(crate) async fn run(
     siblings: SiblingProgramsFn,
 ) -> Result<CliOutput, CliError> {
     let chosen = if WITHOUT_HOME.contains(&path) { None } else { context.team()? };
-    let Some(chosen) = chosen else { return Box::pin(command.run(context, siblings)).await };
+    let Some(chosen) = chosen else { return run_here(context, command, siblings).await };
     if context.caller().is_agent() {
         let folder = std::env::current_dir().unwrap_or_default();
         if *chosen.table.of_folder(&folder) != chosen.row {
@@ -87,7 +86,7 @@ pub(crate) async fn run(
                 "This folder is outside your team's. The command still acts in your own team.",
             );
         }
-        return Box::pin(command.run(context, siblings)).await;
+        return run_here(context, command, siblings).await;
     }
     if IN_FIRST_HOME.contains(&path) {
         if context.globals.in_team.is_some() {
@@ -139,7 +138,7 @@ pub(crate) async fn run(
     if context.prints_for_person() {
         news::clear(&context.home()?);
     }
-    let mut outcome = Box::pin(command.run(context, siblings)).await;
+    let mut outcome = run_here(context, command, siblings).await;
     if is_elsewhere && let Some(name) = own_name(context) {
         outcome = outcome
             .map(|output| CliOutput {
@@ -155,6 +154,15 @@ pub(crate) async fn run(
         Err(fault) => Err(lookup::name_other_team(context, &values, fault).await),
         done => done,
     }
+}
+
+async fn run_here(
+    context: &CliContext,
+    command: CliCommand,
+    siblings: SiblingProgramsFn,
+) -> Result<CliOutput, CliError> {
+    let output = Box::pin(command.run(context, siblings)).await?;
+    Ok(Box::pin(evidence::fail_if_held(context, output)).await)
 }
 
 /// Goes on after a team's failure. The JSON is that of the command's own team, with the others in `otherTeams`.

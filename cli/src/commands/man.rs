@@ -3,7 +3,7 @@
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use messaging_runtime::files::IoResultExt as _;
 use serde_json::json;
@@ -65,7 +65,10 @@ impl ManArgs {
 /// Shows a page through `man`, or unformatted through the pager. Returns false if neither is
 /// available.
 fn show_man_page(context: &CliContext, page: &str) -> bool {
-    let man = Command::new("man").args(["-l", "-"]).stdin(Stdio::piped()).spawn();
+    let man = messaging_runtime::program::command("man".as_ref())
+        .args(["-l", "-"])
+        .stdin(Stdio::piped())
+        .spawn();
     let Ok(mut man) = man else { return pager::show(context, page) };
     if let Some(mut stdin) = man.stdin.take() {
         // Ignore errors: a pager that quits early closes the pipe.

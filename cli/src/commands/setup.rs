@@ -21,8 +21,8 @@ use serde_json::{Value, json};
 use crate::computer::harness_setup::errors::to_cli_error;
 use crate::computer::harness_setup::programs::{find_program, hook_program};
 use crate::computer::harness_setup::{
-    action_name, describe_permissions, detect_harness_version, old_version_warning, other_home_of,
-    untested_version_warning, user_settings_dirs,
+    action_name, describe_permissions, detect_harness_version, other_home_of,
+    untested_version_warning, user_settings_dirs, version_refusal,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -162,7 +162,7 @@ impl SetupArgs {
         if let Some(why) = untested_version_warning(self.harness, version) {
             context.print_note(&format!("{}: {why}.", self.harness.title()));
         }
-        if let Some((why, next)) = old_version_warning(self.harness, version) {
+        if writes_hooks && let Some((why, next)) = version_refusal(context, self.harness, version) {
             return Err(CliError::new(Code::InvalidState, format!("{why}; nothing was changed"))
                 .with_remedy(next));
         }
@@ -212,6 +212,9 @@ impl SetupArgs {
         } else {
             format!("These changes add the messaging tools to {title}.")
         };
+        if !self.remove {
+            crate::invocation::access::require_person(context)?;
+        }
         if !context.confirm(&confirm_prompt).await? {
             return Ok(CliOutput::declined());
         }

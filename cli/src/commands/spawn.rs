@@ -14,7 +14,6 @@ use messaging_harness::table::Harness;
 use messaging_ipc::methods::worker::{OneWorker, WaitedWorkers};
 use messaging_ipc::scalars::Printable;
 use messaging_ipc::shapes::WorkerScope;
-use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_worker::{WorkerHarness, WorkerJob, WorkerRequest, WorkerRunRecord};
 use serde_json::json;
 
@@ -30,6 +29,7 @@ use crate::error::CliError;
 use crate::help::complete;
 use crate::input;
 use crate::input::body::{self, TextPurpose};
+use crate::invocation::evidence;
 use crate::mail::conversations;
 use crate::terminal::render::{self, CliOutput};
 
@@ -155,10 +155,8 @@ impl SpawnArgs {
         }
 
         let wait = self.wait;
-        let is_typed = self.prompt.as_deref() != Some("-")
-            && !self.stdin
-            && matches!(context.caller(), caller::ProcessCallerKind::Person)
-            && ProcessAncestry::current().is_some_and(|family| family.is_typed());
+        let is_typed =
+            self.prompt.as_deref() != Some("-") && !self.stdin && evidence::is_typed(context);
         let base = self.base.take();
         let mut request =
             WorkerRequest { is_typed, ..self.build_worker_request(&worker_client, prompt).await? };

@@ -8,7 +8,7 @@ use std::time::Duration;
 use messaging_harness::table::Harness;
 
 use crate::computer::harness_setup::programs::is_hook_program_intact;
-use crate::computer::health::harnesses::has_broken_hook_program;
+use crate::computer::health::harnesses::{find_not_set_up, has_broken_hook_program};
 use crate::computer::status_report::StatusCommandData;
 use crate::computer::status_report::other_teams::TeamsStatus;
 use crate::context::CliContext;
@@ -60,10 +60,14 @@ impl StatusArgs {
         if !self.watch {
             // Starting that program takes a fifth of this command's time, so it runs while the daemon answers.
             let is_intact = tokio::task::spawn_blocking(is_hook_program_intact);
+            let own_context = context.clone();
+            let not_set_up = tokio::task::spawn_blocking(move || find_not_set_up(&own_context));
             let scp_servers =
                 context.home().map(|home| messaging_scp::servers(&home)).unwrap_or_default();
             let mut overview = StatusCommandData::fetch_when_settled(context, &link).await?;
-            // Reading every harness's settings costs more still, so it needs a suspicion.
+            if overview.status.identity.is_some() {
+                overview.not_set_up = not_set_up.await.unwrap_or_default();
+            }
             if !is_intact.await.unwrap_or(true) && has_broken_hook_program(context, Harness::EVERY)
             {
                 let text = "their program is missing or damaged, so your agents get no mail; \

@@ -67,6 +67,8 @@ async fn open(
     context: &CliContext,
     others: &[(Label, CliContext)],
 ) -> Result<TuiExitReason, CliError> {
+    // While this connection is open, the person's answer on the terminal also counts for those of the interface.
+    let _link = context.connect().await;
     let mailbox = CliMailbox::of(context, None)?;
     let options = TuiOptions {
         home: context.home()?,

@@ -104,6 +104,32 @@ pub(crate) fn old_version_warning(
     ))
 }
 
+/// Says why our hooks must not be written for a harness, with the next step. A program that does not tell its version
+/// may be too old.
+pub(crate) fn version_refusal(
+    context: &CliContext,
+    harness: Harness,
+    version: Option<HarnessVersion>,
+) -> Option<(String, String)> {
+    let command = harness.row().command;
+    let is_unknown = version.is_none()
+        && harness.row().versions.is_some()
+        && on_path(context, command)
+            .is_some_and(|program| messaging_runtime::program::is_executable(&program));
+    if !is_unknown {
+        return old_version_warning(harness, version);
+    }
+    Some((
+        format!(
+            "{} did not tell its version, and an old one may ignore its whole settings file over our hooks",
+            harness.title()
+        ),
+        format!(
+            "check that `{command} --version` answers and that only you can change that program, and try again."
+        ),
+    ))
+}
+
 /// Says that nobody has run messaging with this major version, which may have changed how hooks and plugins work.
 pub(crate) fn untested_version_warning(
     harness: Harness,

@@ -14,7 +14,7 @@ mod window;
 use messaging_client::{ClientError, Socket, hello};
 use messaging_harness::table::Harness;
 use messaging_ipc::hello::{Mismatch, release};
-use messaging_ipc::shapes::RealmKind;
+use messaging_ipc::shapes::DaemonAlarm;
 use messaging_runtime::process::is_replaced;
 use serde_json::{Value, json};
 
@@ -199,7 +199,7 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
     if !context.caller().is_agent() {
         checks.extend(files::check_mailbox_keys(context));
     }
-    checks.extend(ancestry::check(context.caller()));
+    checks.extend(ancestry::check());
 
     let is_compatible_daemon = hello_result.is_ok_and(|hello| hello.admit().is_ok());
     let link = if is_compatible_daemon { Some(context.connect().await?) } else { None };
@@ -225,13 +225,26 @@ pub(crate) async fn run_checks(context: &CliContext) -> Result<Vec<DoctorCheck>,
         crate::why::history_retention::advice(context)
             .map(|advice| DoctorCheck::ok("history", advice)),
     );
-    if status.as_ref().is_some_and(|status| {
-        status.realm.kind == RealmKind::Directory && status.identity.is_some()
-    }) {
-        checks.extend(harnesses::check_any_is_set_up(context));
+    if status.as_ref().is_some_and(|status| status.identity.is_some()) {
+        checks.extend(harnesses::check_not_set_up(context, &checks));
+    }
+    if status.as_ref().is_some_and(|status| status.alarm == Some(DaemonAlarm::KeysMissing)) {
+        // The alarm says what to do.
+        checks.retain(|check| check.id != "keys" || check.state != DoctorCheckStatus::Ok);
+        if keyring::is_pointer(&home.join(keyring::IDENTITY)) {
+            checks.push(
+                DoctorCheck::fail(
+                    "keys",
+                    "your keyring no longer has this device's keys; your history is intact",
+                    "restore the keyring and run `messaging daemon restart`, or follow the step for the alarm.",
+                )
+                .with_code("keyring_reset"),
+            );
+        }
     }
     checks.extend(keyring::advice(context).map(|advice| DoctorCheck::ok("keyring", advice)));
-    if !context.caller().is_agent() && keyring::is_closed(context) {
+    let is_reset = checks.iter().any(|check| check.code == Some("keyring_reset"));
+    if !is_reset && !context.caller().is_agent() && keyring::is_closed(context) {
         let message = "the keyring with this device's keys is locked or does not answer, so the daemon cannot start";
         checks.push(
             DoctorCheck::warn(

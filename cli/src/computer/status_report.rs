@@ -21,6 +21,7 @@ use messaging_actions::worker_rows::WorkerRow;
 use messaging_core::code::Code;
 use messaging_core::ids::PersonId;
 use messaging_core::jcs;
+use messaging_harness::table::Harness;
 use messaging_ipc::call;
 use messaging_ipc::methods::activity::Approvals;
 use messaging_ipc::methods::notice::{Counts, ListNotices};
@@ -116,6 +117,8 @@ pub(crate) struct StatusCommandData {
     pub(crate) awaited_devices: Vec<String>,
     /// Why the disk, the hooks, the hosted relay, tau or SCP do not work, each with its row's label.
     pub(crate) server_problems: Vec<(&'static str, String)>,
+    /// The installed harnesses that have no messaging tools.
+    pub(crate) not_set_up: Vec<Harness>,
     /// The running SCP servers.
     pub(crate) scp: Vec<serde_json::Value>,
     /// The display names of this device's person and of their peers.
@@ -188,6 +191,7 @@ impl StatusCommandData {
             scp: Vec::new(),
             teams: Default::default(),
             server_problems: Vec::new(),
+            not_set_up: Vec::new(),
             health,
             status,
         })
@@ -310,6 +314,9 @@ impl StatusCommandData {
         }
         if !self.turned_off.is_empty() {
             document["turnedOff"] = to_json_value(&self.turned_off);
+        }
+        if !self.not_set_up.is_empty() {
+            document["notSetUp"] = self.not_set_up.iter().map(|harness| harness.name()).collect();
         }
         if !self.shares.is_empty() {
             document["shares"] = self.shares.iter().map(ListedShare::to_json).collect();

@@ -164,7 +164,8 @@ impl TailscaleCli {
     }
 
     fn command(&self) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command =
+            Command::from(messaging_runtime::program::command(self.program.as_os_str()));
         // Without this variable, the Mac app may open its window instead.
         command.env("TAILSCALE_BE_CLI", "1").kill_on_drop(true);
         command

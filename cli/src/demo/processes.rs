@@ -11,6 +11,7 @@ use std::time::Duration;
 use messaging_client::{Client, Events, Place, Socket};
 use messaging_core::code::Code;
 use messaging_core::json;
+use messaging_ipc::methods::session::ConfirmCaller;
 use messaging_runtime::files::{IoResultExt as _, PathError};
 use messaging_runtime::{files, local, process, program};
 use tokio::time::{Instant, sleep};
@@ -121,6 +122,9 @@ impl DemoProcesses {
         let deadline = Instant::now() + PROCESS_TIMEOUT;
         loop {
             if let Ok((client, events)) = Client::connect(&socket_location, Socket::Admin).await {
+                client
+                    .call::<messaging_ipc::call::CallerConfirm>(&ConfirmCaller { answered: false })
+                    .await?;
                 return Ok((client, events, pid));
             }
             let program = self.programs.last_mut();
@@ -240,7 +244,6 @@ pub(super) fn current_exe_command(name: &str) -> Result<Command, CliError> {
         )
     })?;
     let mut command = program::named(&program, name);
-    // The demo plays the role of people, so its daemons must not detect that an agent runs it.
     command.env_remove("HOME").stdin(Stdio::null());
     // Do not inherit the settings of the person's own daemon and relay.
     for (variable, _) in std::env::vars_os() {
@@ -250,6 +253,8 @@ pub(super) fn current_exe_command(name: &str) -> Result<Command, CliError> {
         }
     }
     command.env(messaging_runtime::exit_with_parent::VARIABLE, std::process::id().to_string());
+    // The demo plays the role of people, also when an agent runs it.
+    command.env(messaging_harness::caller::RUNNER_VARIABLE, std::process::id().to_string());
     Ok(command)
 }
 

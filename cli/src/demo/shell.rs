@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_core::peer_text;
+use messaging_harness::caller::RUNNER_VARIABLE;
 use messaging_runtime::{exit_with_parent, program};
 use serde_json::Value;
 
@@ -152,7 +153,8 @@ impl<'a> DemoShell<'a> {
         let path = std::env::join_paths([self.bin_dir()]);
         command.env("PATH", path.unwrap_or_else(|_| "/dev/null".into()));
         command.envs(["HOME", "TMPDIR", "USERPROFILE"].map(|name| (name, &self.folder)));
-        command.env("GIT_CONFIG_NOSYSTEM", "1").env("MESSAGING_AS_PERSON", "1");
+        command.env("GIT_CONFIG_NOSYSTEM", "1").env(program::AS_PERSON, "1");
+        command.env(RUNNER_VARIABLE, std::process::id().to_string());
 
         let project = self.project_dir();
         command.current_dir(if project.is_dir() { &project } else { &self.folder });

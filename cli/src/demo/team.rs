@@ -62,7 +62,6 @@ impl DemoTeam {
         let invite = self.alice.call("team.invite", json!({"person": "alice"})).await?;
         server.call("team.join", json!({"ticket": invite["ticket"], "label": "server"})).await?;
 
-        // The daemon takes this yes only from a caller with a visible parent, which the demo itself may lack.
         let desk = shell.read_messaging(&["device", "status"])?;
         let confirm = ["device", "confirm", desk["fingerprint"].as_str().unwrap_or_default()];
         shell.for_home("server").run_messaging(&confirm, ShownOutput::Nothing, 0)?;

@@ -109,8 +109,8 @@ pub(crate) mod tests {
   times are in UTC.
 - `--json` prints one document; commands that follow or watch print one per line. An error is one line on standard error,
   `{\"error\": {\"code\", \"message\", \"remedy\"}}`.
-- `--yes` skips confirmation prompts. A script started by a service has no terminal, so it must also set `MESSAGING_AS_PERSON=1`
-  for actions that only a person may take, such as sending a chat message.
+- `--yes` skips confirmation prompts. A script also needs `MESSAGING_AS_PERSON=1` for [actions that only you may take](access.md#what-a-script-may-do),
+  such as writing to a person whom you have not trusted.
 - `send` and `ask` are safe to repeat with the same `--key`: nothing is sent twice.
 
 The help below lists the exit statuses. Each [error code](codes.md) maps to one status:

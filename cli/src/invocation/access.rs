@@ -5,12 +5,12 @@
 
 use messaging_core::code::Code;
 use messaging_harness::caller::ProcessCallerKind;
-use messaging_ipc::error::AGENTS_SHELL;
+use messaging_ipc::error::Reason;
 use messaging_ipc::methods::Method;
 
 use crate::context::CliContext;
 use crate::error::CliError;
-use crate::terminal::prompt;
+use crate::invocation::evidence;
 
 /// Who may run a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,11 +20,10 @@ enum CommandAccess {
     /// The person, or an agent. An agent acts as its own session, with the same limits as its
     /// messaging tools.
     Agent,
-    /// Any caller except an agent. [`check_call_access`] also checks each call to the daemon.
+    /// Any caller except an agent. The daemon asks for evidence of the person where a call needs it.
+    Script,
+    /// Only a caller with evidence of the person. These commands act without the daemon, or ask the person at length.
     Person,
-    /// Only a caller that is detected as the person, or that explicitly claims to be. These
-    /// commands act without the daemon, so it cannot check them.
-    Confirmed,
 }
 
 const TABLE: &[(CommandAccess, &[&str])] = &[
@@ -98,16 +97,16 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
         ],
     ),
     (
-        CommandAccess::Person,
+        CommandAccess::Script,
         &[
             "agents",
             "agents describe",
             "agents files",
             "agents list",
             "agents read",
-            "allow",
             "api",
             "approve",
+            "attach",
             "away",
             "channel create",
             "channel invite",
@@ -214,10 +213,10 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
         ],
     ),
     (
-        CommandAccess::Confirmed,
+        CommandAccess::Person,
         &[
+            "allow",
             "answer",
-            "attach",
             "config set",
             "config unset",
             "continue",
@@ -273,8 +272,8 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
             let cause = "this shell belongs to an agent, but its session cannot be found in \
                          messaging's folder";
             Err(CliError::new(Code::Forbidden, cause).with_remedy(
-                "use the agent's messaging tools; `messaging setup HARNESS --add --workers` adds \
-                 those for workers.",
+                "use the agent's messaging tools. If it has none, its person runs `messaging init` \
+                 in their own terminal.",
             ))
         }
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::Agent(record) if record.has_scp_rules) => {
@@ -285,8 +284,8 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
             .with_remedy("use your SCP tools."))
         }
         Some(CommandAccess::Agent) => Ok(()),
-        Some(CommandAccess::Person) if !context.caller().is_agent() => Ok(()),
-        Some(CommandAccess::Person | CommandAccess::Confirmed) => require_person(context),
+        Some(CommandAccess::Script) => refuse_agent(context),
+        Some(CommandAccess::Person) => require_person(context),
         None => {
             Err(CliError::new(Code::Forbidden, "this command has no rule that says who may run it"))
         }
@@ -304,42 +303,30 @@ pub(crate) fn acts_as_agent(context: &CliContext, command: &str) -> bool {
         && !(prints_rows && context.caller().is_persons_command())
 }
 
-/// Checks that the caller may call a method. The daemon repeats this check for agents, but it
-/// cannot distinguish the person from an unidentified caller.
+/// Checks that the caller may call a method. The daemon repeats this check.
 ///
 /// Errors: `forbidden`.
 pub(crate) fn check_call_access(context: &CliContext, method: Method) -> Result<(), CliError> {
-    let is_forbidden = !method.is_open_to_agents_shell() && context.caller().is_agent();
-    if is_forbidden || method.is_persons_act() { require_person(context) } else { Ok(()) }
+    if method.is_open_to_agents_shell() { Ok(()) } else { refuse_agent(context) }
 }
 
-/// Checks that the caller is the person.
+/// Checks that the caller is the person or a script.
 ///
-/// Errors: `forbidden` for an agent. An unidentified caller needs `--yes` and
-/// `MESSAGING_AS_PERSON=1`. If the process table is readable and only the parent process is hidden,
-/// having a terminal is enough.
+/// Errors: `forbidden` for an agent.
+pub(crate) fn refuse_agent(context: &CliContext) -> Result<(), CliError> {
+    if context.caller().is_agent() { Err(forbidden(Reason::AgentsShell)) } else { Ok(()) }
+}
+
+/// Checks that the caller is the person, and asks on the terminal if nothing else shows that.
+///
+/// Errors: `forbidden`.
 pub(crate) fn require_person(context: &CliContext) -> Result<(), CliError> {
-    match context.caller() {
-        ProcessCallerKind::Person => Ok(()),
-        ProcessCallerKind::Unseen | ProcessCallerKind::Unknown
-            if context.globals.yes && context.environment.as_person =>
-        {
-            Ok(())
-        }
-        ProcessCallerKind::Unseen if prompt::can_ask() => Ok(()),
-        ProcessCallerKind::Unseen => Err(CliError::new(
-            Code::Forbidden,
-            "cannot tell whether an agent ran this command: the parent process is hidden, and \
-             there is no terminal",
-        )
-        .with_remedy("run it in your own terminal, or with --yes and MESSAGING_AS_PERSON=1.")),
-        ProcessCallerKind::Unknown => Err(CliError::new(
-            Code::Forbidden,
-            "the process table cannot be read, so this shell may belong to an agent",
-        )
-        .with_remedy("if you are the person, run it with --yes and MESSAGING_AS_PERSON=1.")),
-        _ => Err(CliError::new(Code::Forbidden, AGENTS_SHELL).with_remedy(OWN_TERMINAL)),
-    }
+    refuse_agent(context)?;
+    if evidence::find(context) { Ok(()) } else { Err(forbidden(Reason::NeedsPerson)) }
+}
+
+fn forbidden(reason: Reason) -> CliError {
+    CliError::new(Code::Forbidden, reason.message()).with_remedy(OWN_TERMINAL)
 }
 
 #[cfg(test)]
@@ -376,20 +363,23 @@ mod tests {
             let who = match access {
                 CommandAccess::Anyone => "Anybody",
                 CommandAccess::Agent => "You, and an agent as itself",
-                CommandAccess::Person => "You and your scripts",
-                CommandAccess::Confirmed => {
-                    "You; a script without parents needs `MESSAGING_AS_PERSON=1` and `--yes`"
-                }
+                CommandAccess::Script => "You and your scripts",
+                CommandAccess::Person => "Only you",
             };
             table += &format!("| {who} | {} |\n", list(commands.to_vec()));
         }
 
-        table += "\n| From an agent's shell | Methods |\n|---|---|\n";
-        for (word, is_open) in [("Allowed", true), ("Refused", false)] {
-            let methods =
-                Method::ALL.iter().filter(|method| method.is_open_to_agents_shell() == is_open);
+        table += "\n| Who | Methods |\n|---|---|\n";
+        let callers =
+            |method: &Method| match (method.is_open_to_agents_shell(), method.needs_person()) {
+                (true, _) => "Also an agent's shell",
+                (_, false) => "Also your scripts",
+                (_, true) => "No script and no agent",
+            };
+        for who in ["Also an agent's shell", "Also your scripts", "No script and no agent"] {
+            let methods = Method::ALL.iter().filter(|method| callers(method) == who);
             table +=
-                &format!("| {word} | {} |\n", list(methods.map(|method| method.name()).collect()));
+                &format!("| {who} | {} |\n", list(methods.map(|method| method.name()).collect()));
         }
 
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/access.md");

@@ -36,9 +36,6 @@ pub(crate) struct CliEnvironment {
     pub(crate) config: Option<PathBuf>,
     /// The settings folders of harnesses, by the variable that names each, such as `CODEX_HOME`.
     pub(crate) moved: BTreeMap<&'static str, PathBuf>,
-    /// `MESSAGING_AS_PERSON` is `1`: a caller that cannot be identified declares that it is the
-    /// person, not an agent.
-    pub(crate) as_person: bool,
     /// `DISPLAY`, `WAYLAND_DISPLAY` or macOS's `__CFBundleIdentifier` is set: this runs on a desktop.
     pub(crate) desktop: bool,
     /// `SSH_CONNECTION` is set. A forwarded display is no desktop session.
@@ -72,7 +69,6 @@ impl CliEnvironment {
             moved: UserSettingsDirs::variables()
                 .filter_map(|name| Some((name, variable(name)?.into())))
                 .collect(),
-            as_person: variable("MESSAGING_AS_PERSON").is_some_and(|value| value == "1"),
             desktop: cfg!(unix)
                 && ["DISPLAY", "WAYLAND_DISPLAY", "__CFBundleIdentifier"]
                     .into_iter()

@@ -139,10 +139,8 @@ impl CliMailbox {
                 )
                 .with_remedy("omit --as to use the agent's own inbox."));
             }
-            ProcessCallerKind::Person | ProcessCallerKind::Unseen => {}
-            // The daemon cannot identify this caller either, so it would not refuse an agent. Check
-            // here instead.
-            _ => link.require_person()?,
+            ProcessCallerKind::SomeAgent => link.require_person()?,
+            ProcessCallerKind::Person | ProcessCallerKind::Script => {}
         }
         let key = self.key()?;
         let register_params = Self::registration(key.clone(), self.name.clone())?;

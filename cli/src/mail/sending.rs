@@ -17,11 +17,13 @@ use std::time::Duration;
 
 use clap_complete::ArgValueCompleter;
 use messaging_core::code::Code;
+use messaging_core::file::StoredFile;
 use messaging_core::ids::{SessionName, Ulid};
 use messaging_core::input;
 use messaging_core::stage::Stage;
 use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::call::{self, MsgSend};
+use messaging_ipc::error::Reason;
 use messaging_ipc::methods::conv::PersonSend;
 use messaging_ipc::methods::msg::{self, FileRoute, OnBehalfOf, Sent};
 use messaging_ipc::params::KeyOnly;
@@ -447,49 +449,31 @@ impl MessageArgs {
         let explain_failure = |fault| {
             explain_unknown_outcome(fault, self.key.as_deref(), "look for it with `messaging chat`")
         };
+        let send_as_session = async |key, to: &Target, text: &str, stored_files: &[StoredFile]| {
+            let parts = [Part::text(text.to_owned())]
+                .into_iter()
+                .chain(stored_files.iter().map(Part::stored));
+            let line = msg::Send {
+                reply_to: thread,
+                idempotency_key: client_id.clone(),
+                ..msg::Send::new(key, to.clone(), List::new(parts.collect())?)
+            };
+            single_result(link.call::<MsgSend>(&line).await.map_err(explain_failure)?)
+        };
+        let report_as = async |sent: SendResult, to: &Target, author: &str| {
+            let head = reported_name(context, &link, &self.to, to).await + author;
+            let output = CliOutput::of(&sent, "");
+            report_chat_status(context, &link, output, sent.envelope_id, to, &head).await
+        };
         if let ProcessCallerKind::Agent(agent) = link.caller() {
             // In an agent's shell, the message is sent and labelled as that agent's.
             let (key, name) = CliMailbox::register_as_agent(&link, agent).await?;
             let to = to.resolve(&link).await?;
-            let stored_files = files::store(
-                context,
-                &link,
-                attachments,
-                &FileRoute { to: Some(to.clone()), ..FileRoute::default() },
-            )
-            .await?;
-            let parts = List::new(
-                [Part::text(text.into_string())]
-                    .into_iter()
-                    .chain(stored_files.iter().map(Part::stored))
-                    .collect(),
-            )?;
-            let line = msg::Send {
-                reply_to: thread,
-                idempotency_key: client_id,
-                ..msg::Send::new(key, to.clone(), parts)
-            };
-            let send_result = single_result(
-                files::finish_uploads(
-                    context,
-                    stored_files,
-                    link.call::<MsgSend>(&line).await.map_err(explain_failure),
-                )
-                .await?,
-            )?;
-            let recipient_name = format!(
-                "{} as the agent {name}",
-                reported_name(context, &link, &self.to, &to).await
-            );
-            return Ok(report_chat_status(
-                context,
-                &link,
-                CliOutput::of(&send_result, ""),
-                send_result.envelope_id,
-                &to,
-                &recipient_name,
-            )
-            .await);
+            let route = FileRoute { to: Some(to.clone()), ..FileRoute::default() };
+            let stored = files::store(context, &link, attachments, &route).await?;
+            let sent = send_as_session(key, &to, text.as_str(), &stored).await;
+            let sent = files::finish_uploads(context, stored, sent).await?;
+            return Ok(report_as(sent, &to, &format!(" as the agent {name}")).await);
         }
 
         let conversation = to.resolve_room(&link).await?;
@@ -497,22 +481,20 @@ impl MessageArgs {
             Room::Dm(person) => Target::Person(person),
             Room::Channel(name) => Target::Channel(name),
         };
-        let stored = files::store(
-            context,
-            &link,
-            attachments,
-            &FileRoute { to: Some(to.clone()), ..FileRoute::default() },
-        )
-        .await?;
+        let route = FileRoute { to: Some(to.clone()), ..FileRoute::default() };
+        let stored = files::store(context, &link, attachments, &route).await?;
 
         let files = (!stored.is_empty()).then(|| List::new(stored.clone())).transpose()?;
-        let line = PersonSend { conversation, text, files, thread, client_id };
-        let sent = files::finish_uploads(
-            context,
-            stored,
-            link.call::<call::PersonSend>(&line).await.map_err(explain_failure),
-        )
-        .await?;
+        let line = PersonSend { conversation, text, files, thread, client_id: client_id.clone() };
+        let sent = link.call::<call::PersonSend>(&line).await.map_err(explain_failure);
+        if sent.as_ref().is_err_and(|fault| fault.reason() == Some(Reason::NeedsPerson)) {
+            // The daemon can hold only what a session sends.
+            let key = CliMailbox::of(context, None)?.open(&link).await?;
+            let sent = send_as_session(key, &to, line.text.as_str(), &stored).await;
+            let sent = files::finish_uploads(context, stored, sent).await?;
+            return Ok(report_as(sent, &to, "").await);
+        }
+        let sent = files::finish_uploads(context, stored, sent).await?;
 
         let head = reported_name(context, &link, &self.to, &to).await;
         let report =

@@ -58,6 +58,12 @@ pub(crate) async fn is_held_for_person(link: &DaemonLink<'_>, id: Ulid) -> bool 
     state.is_ok_and(|state| state.waiting == Some(Waiting::FOR_PERSON))
 }
 
+/// Whether the person has sent a message that was held.
+pub(crate) async fn has_left_hold(link: &DaemonLink<'_>, id: Ulid) -> bool {
+    let state = link.call::<call::OutboxStatus>(&OneSent { id }).await;
+    state.is_ok_and(|state| state.waiting != Some(Waiting::FOR_PERSON) && !state.discarded)
+}
+
 /// Whether the person has discarded an agent's message.
 pub(crate) async fn is_discarded(link: &DaemonLink<'_>, id: Ulid) -> bool {
     link.call::<call::OutboxStatus>(&OneSent { id }).await.is_ok_and(|state| state.discarded)

@@ -21,7 +21,9 @@ pub(crate) fn show(context: &CliContext, text: &str) -> bool {
 /// Does the same, with `less` if `$PAGER` is not set. As in git, colours pass, and a short text is only printed.
 pub(crate) fn show_coloured(context: &CliContext, text: &str) -> bool {
     let chosen = context.environment.pager.as_deref().map(messaging_runtime::program::shell);
-    let Some(mut pager) = chosen.or_else(|| find_trusted("less").ok().map(Command::new)) else {
+    let Some(mut pager) = chosen.or_else(|| {
+        find_trusted("less").ok().map(|less| messaging_runtime::program::command(less.as_os_str()))
+    }) else {
         return false;
     };
     if std::env::var_os("LESS").is_none() {

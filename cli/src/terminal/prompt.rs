@@ -4,9 +4,10 @@
 pub(crate) mod editor;
 pub(crate) mod plan;
 
-use std::io::{BufRead as _, IsTerminal as _, Read as _, Write as _};
+use std::io::{BufRead as _, IsTerminal as _, Read, Write as _};
+use std::time::Duration;
 
-use messaging_runtime::terminal::{EchoOffGuard, KEYBOARD, discard_typed};
+use messaging_runtime::terminal::{EchoOffGuard, discard_typed, open_keyboard};
 use tokio::task::JoinHandle;
 
 use crate::context::CliContext;
@@ -73,7 +74,7 @@ pub(crate) async fn pick(question: &str, options: &[String]) -> Result<Option<us
 /// Asks a yes/no question on the controlling terminal, for a command whose standard input is a
 /// pipe. Returns `None` if there is no terminal.
 pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
-    let terminal = std::fs::File::open(KEYBOARD).ok()?;
+    let terminal = open_keyboard()?;
     if !std::io::stderr().is_terminal() {
         return None;
     }
@@ -82,6 +83,33 @@ pub(crate) async fn confirm_past_pipe(sentence: &str) -> Option<bool> {
     let read_task =
         tokio::task::spawn_blocking(|| std::io::BufReader::new(terminal).lines().next());
     Some(matches!(read_task.await, Ok(Some(Ok(answer))) if is_yes(&answer)))
+}
+
+/// Asks a yes/no question on the terminal, also past a pipe. No terminal, and no answer in time, mean no.
+pub(crate) fn confirm_within(sentence: &str, question: &str, time: Duration) -> bool {
+    let Some(keyboard) = open_keyboard().filter(|_| std::io::stderr().is_terminal()) else {
+        return false;
+    };
+    discard_typed(&keyboard);
+    let sentence = wrap_question(sentence, screen::prompt_terminal_width());
+    write(&format!("{sentence}\n{question} [y/N] "));
+
+    let line = read_line_within(keyboard, time);
+    if !line.ends_with('\n') {
+        write("\n");
+    }
+    is_yes(&line)
+}
+
+/// Returns the next line, or nothing once `time` has passed. A read cannot be cancelled, so it then ends with the process.
+fn read_line_within(input: impl Read + Send + 'static, time: Duration) -> String {
+    let (sender, lines) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        let mut line = String::new();
+        let _ = std::io::BufReader::new(input).read_line(&mut line);
+        let _ = sender.send(line);
+    });
+    lines.recv_timeout(time).unwrap_or_default()
 }
 
 /// A yes/no question that does not block the command, and that the command may withdraw.
@@ -228,6 +256,15 @@ pub(crate) fn require_terminal(context: &CliContext) -> Result<(), CliError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn question_ends_without_an_answer_when_its_time_is_over() {
+        let (keyboard, mut keys) = std::io::pipe().unwrap();
+        keys.write_all(b"y\n").unwrap();
+        assert_eq!(read_line_within(keyboard.try_clone().unwrap(), Duration::from_secs(60)), "y\n");
+        keys.write_all(b"y").unwrap();
+        assert_eq!(read_line_within(keyboard, Duration::from_millis(10)), "");
+    }
 
     #[test]
     fn untrusted_name_cannot_forge_a_confirmation_prompt() {

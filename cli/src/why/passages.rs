@@ -6,10 +6,10 @@ use std::io::{IsTerminal as _, stderr, stdin, stdout};
 use messaging_actions::time::LocalTimeFormatter;
 use messaging_core::code::Code;
 use messaging_core::time::Ms;
-use messaging_harness::caller::may_run_below_harness;
 use messaging_harness::provider::own_variables;
 use messaging_ipc::call;
 use messaging_ipc::params::Nothing;
+use messaging_runtime::ancestry::ProcessAncestry;
 use messaging_runtime::clock;
 use messaging_runtime::program::quoted;
 use messaging_share::ShareHarness;
@@ -31,7 +31,9 @@ pub(crate) async fn open_catalog(context: &CliContext) -> Result<TranscriptCatal
     })?;
     // An editor's extension shares the editor's terminal, but gives its commands only pipes.
     let has_terminal = stdin().is_terminal() || stdout().is_terminal() || stderr().is_terminal();
-    if may_run_below_harness() || !has_terminal {
+    let is_typed = context.evidence.has_answered()
+        || ProcessAncestry::current().is_some_and(|family| family.is_part_of_typed_line());
+    if !is_typed || !has_terminal {
         let why = "your conversations are shown only in a terminal that no agent has started";
         return Err(CliError::new(Code::Forbidden, why).with_remedy(REMEDY));
     }

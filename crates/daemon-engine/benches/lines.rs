@@ -162,7 +162,10 @@ fn daemon(path: &Path, lines: u64) -> TurnLoop<DaemonEngine> {
         [DaemonInput::IpcOpened {
             conn: CONN,
             tier: SocketTier::Admin,
-            lineage: messaging_daemon_engine::ClientProcessAncestry::default(),
+            lineage: messaging_daemon_engine::ClientProcessAncestry {
+                shows_person: true,
+                ..Default::default()
+            },
         }],
     );
     daemon

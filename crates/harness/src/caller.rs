@@ -1,4 +1,4 @@
-//! Identifies who runs a process: the person, or an agent in its shell.
+//! Identifies who runs a process: the person, an agent in its shell, or a script.
 //! Spec: §8.2 "Two sockets"
 //!
 //! The command line, the SCP server and the daemon all use this module. See
@@ -13,6 +13,7 @@ use messaging_ipc::call::CallerCheck;
 use messaging_ipc::methods::session::{CheckCaller, ProcessRef};
 use messaging_ipc::scalars::List;
 use messaging_runtime::ancestry::{self, ProcessAncestry, ProcessIdentity};
+use messaging_runtime::program::AS_PERSON;
 
 use crate::folder;
 use crate::session_file::{self, SessionFileRecord, worker};
@@ -22,24 +23,32 @@ use crate::table::opencode::SESSION_VARIABLE;
 /// Who runs a process.
 #[derive(Clone, Debug)]
 pub enum ProcessCallerKind {
-    /// A person or their script: the process's ancestors are visible, and none is an agent.
+    /// The person, as [`shows_person`] proves.
     Person,
     /// The agent of this session.
     Agent(Box<SessionFileRecord>),
     /// An agent whose session cannot be determined, because it has several or none in this home.
     SomeAgent,
-    /// The process's ancestors are gone or hidden, and nothing indicates an agent. This is typical
-    /// of a service.
-    Unseen,
-    /// The process table cannot be read, so an agent's shell looks like a person's.
-    Unknown,
+    /// Any other program. It may be the person's script, or a job that an agent has started.
+    Script,
 }
 
 impl ProcessCallerKind {
     /// Identifies this process, as a client of the daemon at `place`.
     #[must_use]
     pub fn of_this_process(place: Option<&Place>) -> Self {
-        let caller_kind = Self::identify(place, ProcessAncestry::current().as_ref());
+        let caller_kind = match ProcessAncestry::current() {
+            Some(family) => Self::identify(place, &family),
+            None if has_agent_variable() => Self::SomeAgent,
+            None => Self::Script,
+        };
+        // Its own variables are known even if the process table hides them.
+        let caller_kind = match caller_kind {
+            Self::Script if std::env::var(AS_PERSON).is_ok_and(|value| value == "1") => {
+                Self::Person
+            }
+            other => other,
+        };
         // A sandbox may hide a worker's keeper process. So if no session was found, fall back to
         // the environment variable that the keeper sets.
         match caller_kind {
@@ -52,12 +61,7 @@ impl ProcessCallerKind {
 
     /// Identifies a process from the process table, this user's files and the daemon at `place`.
     #[must_use]
-    pub fn identify(place: Option<&Place>, family: Option<&ProcessAncestry>) -> Self {
-        let Some(ancestry) = family else {
-            let has_agent_variable =
-                agent_marker_variables().any(|name| std::env::var_os(name).is_some());
-            return if has_agent_variable { Self::SomeAgent } else { Self::Unknown };
-        };
+    pub fn identify(place: Option<&Place>, ancestry: &ProcessAncestry) -> Self {
         let mut session_files =
             place.map(|place| session_file::of_ancestors(place, ancestry)).unwrap_or_default();
         if session_files.is_empty() {
@@ -73,13 +77,13 @@ impl ProcessCallerKind {
         match session_files.pop() {
             Some(record) if session_files.is_empty() => Self::Agent(Box::new(record)),
             Some(_) => Self::SomeAgent,
-            None if looks_like_agent(ancestry)
+            None if shows_agent(ancestry)
                 || place.is_some_and(|place| daemon_reports_agent(place, ancestry)) =>
             {
                 Self::SomeAgent
             }
-            None if ancestry.host().is_none() => Self::Unseen,
-            None => Self::Person,
+            None if shows_person(ancestry) => Self::Person,
+            None => Self::Script,
         }
     }
 
@@ -114,21 +118,85 @@ impl ProcessCallerKind {
     }
 }
 
-/// Whether a process belongs to an agent, without consulting any home. It does if an ancestor has
-/// run one of this user's agents, or if it is orphaned and has inherited a harness's environment
-/// variables.
+/// Whether a process that [is no agent's](shows_agent) has evidence of the person: they typed it, or it has
+/// `MESSAGING_AS_PERSON=1`.
 #[must_use]
-pub fn looks_like_agent(family: &ProcessAncestry) -> bool {
-    let is_below_host = host_records_location().is_some_and(|(folder, world)| {
+pub fn shows_person(family: &ProcessAncestry) -> bool {
+    family.is_interactive_job()
+        || family.me.variables().iter().any(|(name, value)| name == AS_PERSON && value == "1")
+}
+
+/// Whether a process belongs to an agent, without consulting any home, and whether or not its harness is set up. It does
+/// if an ancestor is a harness or has run one of this user's agents, or if it or an ancestor has a harness's variable.
+#[must_use]
+pub fn shows_agent(family: &ProcessAncestry) -> bool {
+    let Some((family, runners_variables)) = below_runner(family) else { return false };
+    let has_marker = |process: &ProcessIdentity| {
+        process.variables().iter().any(|variable| {
+            agent_marker_variables().any(|marker| marker == variable.0)
+                && !runners_variables.contains(variable)
+        })
+    };
+
+    has_marker(&family.me)
+        || is_below_recorded_host(&family)
+        || family.ancestors.iter().any(|(process, program)| {
+            is_harness(program)
+                || has_marker(process)
+                || process.command_names().iter().any(|name| is_harness(name))
+        })
+}
+
+/// The variable with the process id of the demo or of a test. Those play people in homes of their own, also when an
+/// agent runs them.
+pub const RUNNER_VARIABLE: &str = "MESSAGING_RUNNER_PID";
+
+/// Leaves out the runner and its ancestors, and returns the variables that it may have passed on. Returns `None` for
+/// the runner itself.
+///
+/// The variable is read from the process that decides, so a client cannot change what the daemon sees. In a release
+/// build, only our own executable can be the runner.
+fn below_runner(family: &ProcessAncestry) -> Option<(ProcessAncestry, Vec<(String, String)>)> {
+    let runner_pid = std::env::var(RUNNER_VARIABLE).ok().and_then(|pid| pid.parse::<u32>().ok());
+    let is_runner = |process: &ProcessIdentity| {
+        Some(process.pid) == runner_pid
+            && (cfg!(debug_assertions) || process.program() == std::env::current_exe().ok())
+    };
+    if is_runner(&family.me) {
+        return None;
+    }
+
+    let mut family = family.clone();
+    let position = family.ancestors.iter().position(|(process, _)| is_runner(process));
+    let outer = family.ancestors.split_off(position.unwrap_or(family.ancestors.len()));
+    Some((family, outer.first().map(|(runner, _)| runner.variables()).unwrap_or_default()))
+}
+
+/// Whether a program is a harness. An editor is not, because it also starts the person's own terminals.
+fn is_harness(program: &str) -> bool {
+    Harness::parse(program)
+        .is_some_and(|harness| harness != Harness::Cursor && !harness.row().variables.is_empty())
+}
+
+fn has_agent_variable() -> bool {
+    agent_marker_variables().any(|name| std::env::var_os(name).is_some())
+}
+
+fn is_below_recorded_host(family: &ProcessAncestry) -> bool {
+    host_records_location().is_some_and(|(folder, world)| {
         family
             .ancestors
             .iter()
             .any(|(process, _)| folder.join(host_record_name(&world, *process)).exists())
-    });
-    // OpenCode 2 refuses the plugin of an earlier set-up, so nothing may have recorded it as a host.
-    let is_opencodes_command =
-        || family.me.variables().iter().any(|(name, _)| name == SESSION_VARIABLE);
-    is_below_host || !inherited_marker_values(family).is_empty() || is_opencodes_command()
+    })
+}
+
+/// Whether an agent has started a harness's window. [`shows_agent`] cannot tell, because most harnesses start
+/// themselves through a launcher of the same name.
+fn is_agents_window(window: &ProcessAncestry) -> bool {
+    is_below_recorded_host(window)
+        || !inherited_marker_values(window).is_empty()
+        || window.me.variables().iter().any(|(name, _)| name == SESSION_VARIABLE)
 }
 
 /// Whether a process is our MCP server, through which only models write.
@@ -137,22 +205,6 @@ pub fn is_mcp_server(process: ProcessIdentity) -> bool {
     // Linux adds to the name once the file has been replaced.
     let name = process.program().and_then(|path| Some(path.file_name()?.to_str()?.to_owned()));
     name.is_some_and(|name| name.starts_with("messaging-mcp"))
-}
-
-/// Whether any harness may have started this process, even one that is not set up for messaging.
-#[must_use]
-pub fn may_run_below_harness() -> bool {
-    // An editor also starts the person's own terminals.
-    let is_no_editor =
-        |harness: Harness| harness != Harness::Cursor && !harness.row().variables.is_empty();
-    agent_marker_variables().any(|name| std::env::var_os(name).is_some())
-        || ProcessAncestry::current().is_none_or(|family| {
-            !family.is_part_of_typed_line()
-                || family
-                    .ancestors
-                    .iter()
-                    .any(|(_, program)| Harness::parse(program).is_some_and(is_no_editor))
-        })
 }
 
 /// Whether a process is the direct child of a program in a terminal, which no agent has started. For Codex, the server
@@ -167,7 +219,7 @@ pub fn is_started_by_window(family: &ProcessAncestry) -> bool {
         && family.agents_host() == Some(*parent)
         && parent.session_id().is_some_and(|session| family.me.session_id() == Some(session))
         && (parent.reads_terminal() || serves_codex_windows(*parent, program, family.me))
-        && !looks_like_agent(&ProcessAncestry { me: *parent, ancestors: earlier.to_vec() })
+        && !is_agents_window(&ProcessAncestry { me: *parent, ancestors: earlier.to_vec() })
 }
 
 /// Whether `server` is Codex's shared server, and the person has started each Codex window in its `child`'s folder. An
@@ -180,7 +232,7 @@ fn serves_codex_windows(server: ProcessIdentity, program: &str, child: ProcessId
 
     let windows = ancestry::window_processes(command, &folder);
     let is_persons = |window: &ProcessIdentity| {
-        ProcessAncestry::of(window.pid).is_some_and(|family| !looks_like_agent(&family))
+        ProcessAncestry::of(window.pid).is_some_and(|family| !is_agents_window(&family))
     };
     !windows.is_empty() && windows.iter().all(is_persons)
 }
@@ -196,9 +248,6 @@ pub fn agent_marker_variables() -> impl Iterator<Item = &'static str> {
 }
 
 /// Returns the values of the marker variables that an orphaned job has inherited.
-///
-/// Markers are ignored while the harness that set them is still running. If it was not set up for
-/// messaging, that harness counts as the person's own tool.
 pub(crate) fn inherited_marker_values(family: &ProcessAncestry) -> Vec<String> {
     family
         .job_variables()

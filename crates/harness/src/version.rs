@@ -14,7 +14,7 @@ use serde::Deserialize;
 use crate::table::Harness;
 
 /// How long `--version` may take.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A version's major, minor and patch numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,7 +97,10 @@ async fn query_program_version(harness: Harness, program: &Path) -> Option<Harne
         harness.row().folder_variable.map(|name| (name.into(), empty_dir.path().into()));
     let invocation = CommandInvocation {
         argv: &[program.to_str()?.to_owned(), "--version".to_owned()],
-        variables: &std::env::vars_os().chain(folder_override).collect::<Vec<_>>(),
+        variables: &std::env::vars_os()
+            .filter(|(name, _)| name != program::AS_PERSON)
+            .chain(folder_override)
+            .collect::<Vec<_>>(),
         folder: empty_dir.path(),
         input: "",
         time: TIMEOUT,
@@ -111,7 +114,9 @@ async fn query_program_version(harness: Harness, program: &Path) -> Option<Harne
             tracing::debug!(event = "step.failed", step = "ask for the version", ?cause)
         })
         .ok()?;
-    HarnessVersion::find(&String::from_utf8_lossy(&output), harness.row().versions?.tested)
+    let (output, tested) = (String::from_utf8_lossy(&output), harness.row().versions?.tested);
+    // A build from source is taken to be recent.
+    HarnessVersion::find(&output, tested).or_else(|| output.contains("0.0.0").then_some(tested))
 }
 
 #[cfg(test)]

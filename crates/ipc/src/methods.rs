@@ -191,17 +191,31 @@ impl Method {
             && !matches!(self, Self::Search | Self::ConvRead | Self::ConvLine | Self::DeviceBind)
     }
 
-    /// Whether the method is a person-only action: no agent may call it, and it does more than read
-    /// or copy data.
-    pub fn is_persons_act(self) -> bool {
-        let is_passive = matches!(
+    /// Whether every call needs evidence of the person, so that a script cannot make it. That is the default for a
+    /// method that changes something and is not for agents.
+    #[rustfmt::skip]
+    pub fn needs_person(self) -> bool {
+        let is_open_to_scripts = matches!(
             self,
-            Self::TeamList | Self::DeviceLoginStatus | Self::DaemonWoke | Self::DaemonSnapshot
+            // These only read.
+            Self::TeamList | Self::DeviceLoginStatus | Self::DirectoryFind | Self::CardGet | Self::OfferTasks
+            | Self::GrantSetPreview | Self::RequestAnswerPreview | Self::ContactRequestPreview
+            | Self::DeviceApprovePreview | Self::DeviceRemovePreview | Self::IdentityReplacePreview
+            | Self::DirectoryErasePreview
+            // These give nobody a text or a right.
+            | Self::DaemonStop | Self::DaemonWoke | Self::DaemonSnapshot | Self::PersonAttached | Self::WebReload
+            | Self::TauReload | Self::TeamReloadHost | Self::GuestRegister | Self::SessionReportLoop
+            | Self::ConvMarkRead | Self::NoticeAck | Self::ExchangeDismiss
+            // These take a right away.
+            | Self::OfferRemove | Self::ShareRemove | Self::WebRemove | Self::RequestRevoke | Self::TeamRevoke
+            | Self::TeamPairCancel | Self::DeviceLoginCancel | Self::ChannelLeave
+            // The handler decides, by the recipient or by whether the call says yes.
+            | Self::PersonSend | Self::RequestAnswer | Self::ApprovalAnswer | Self::GrantSet
+            | Self::GrantSendSet | Self::ApproverSet | Self::HistorySet
+            // This is the evidence.
+            | Self::CallerConfirm
         );
-        !self.is_agent()
-            && self.row().class != Class::View
-            && !is_passive
-            && self != Self::GuestRegister
+        !self.is_agent() && self.row().class != Class::View && !is_open_to_scripts
     }
 
     /// Whether the method is an extension of this implementation.
@@ -356,6 +370,7 @@ mod tests {
                 "folders.add",
                 "folders.remove",
                 "device.confirm",
+                "caller.confirm",
             ]
         );
         assert_eq!(Method::SentList.row().key, KeyScope::Key);
@@ -418,23 +433,15 @@ mod tests {
     }
 
     #[test]
-    fn person_only_actions_are_the_mutating_methods_denied_to_agents() {
-        let acts = names(|row| Method::parse(row.name).is_some_and(Method::is_persons_act));
-        for act in [
-            "person.send",
-            "conv.markRead",
-            "request.answer",
-            "grant.set",
-            "channel.create",
-            "device.remove",
-            "team.invite",
-            "identity.rotateEnc",
-            "daemon.stop",
-        ] {
-            assert!(acts.contains(&act), "{act}");
+    fn method_that_gives_a_right_needs_the_person() {
+        let needs_person = |name| Method::parse(name).unwrap().needs_person();
+        for name in
+            ["channel.create", "contact.request", "device.confirm", "team.invite", "web.pair"]
+        {
+            assert!(needs_person(name), "{name}");
         }
-        for other in ["msg.send", "conv.read", "conv.list", "request.list", "daemon.snapshot"] {
-            assert!(!acts.contains(&other), "{other}");
+        for name in ["msg.send", "conv.read", "request.list", "daemon.stop", "share.remove"] {
+            assert!(!needs_person(name), "{name}");
         }
     }
 

@@ -143,6 +143,7 @@ fn example(method: Method) -> Value {
         NewsAck => json!({"key": key, "ids": [ULID], "read": [ULID], "pointers": [], "asOf": 1}),
         NewsSettle => json!({"key": key, "sent": true, "upTo": 1, "peer": "bob"}),
         NewsWait => json!({"key": key, "peerTurns": true}),
+        CallerConfirm => json!({"answered": true}),
         CallerCheck => json!({"ancestors": [{"pid": 7, "start": 1}]}),
         RequestReply => json!({"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV", "text": "Yes."}),
         ExchangeDismiss => json!({"ids": [ULID]}),

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from support.agents import install, interrupt, is_idle, is_opencode_2
 from support.desk import PERMISSIVE
 from support.harnesses import HARNESSES, Codex, Copilot, Gemini, Harness, OpenCode, Qwen
-from support.lab import Person, Terminal, Window, until
+from support.lab import Person, Terminal, Window, until, without_evidence
 from support.model import Turn
 from support.players import Plain
 
@@ -210,6 +210,6 @@ class Day:
         """Runs the harness as `$(…)` in a terminal would, and returns its output."""
         output = self.person.lab.dir / "script.out"
         argv = ["sh", "-c", f'"$@" >{output}', "sh", self.agent.path, *flags, *self.server_flags, SCRIPT_PROMPT]
-        window = Window(self.person.lab, argv, self.agent.env, self.person.work)
+        window = Window(self.person.lab, argv, without_evidence(self.agent.env), self.person.work)
         assert window.shows("ENDED", 240), window.screen
         return output.read_text()

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 
-from support.lab import Window, descendants, merge, until
+from support.lab import Window, descendants, merge, until, without_evidence
 from support.model import Model, Turn
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "messaging-harness-lab"
@@ -100,7 +100,8 @@ class Harness:
         """The harness without a terminal. `.output()` of the process is what it printed so far."""
         argv, cwd = [*wrapper, self.path, *args], cwd or self.person.work
         with tempfile.NamedTemporaryFile(dir=self.lab.dir, prefix=self.name, suffix=".log", delete=False) as log:
-            process = subprocess.Popen(argv, env=self.env, cwd=cwd, stdin=stdin, stdout=log, stderr=log)
+            env = without_evidence(self.env)
+            process = subprocess.Popen(argv, env=env, cwd=cwd, stdin=stdin, stdout=log, stderr=log)
         process.output = lambda: pathlib.Path(log.name).read_text(errors="replace")
         return process
 
@@ -124,7 +125,7 @@ class Harness:
         turn.start(*calls)
 
     def window(self, *args, cwd=None):
-        return Window(self.lab, [self.path, *args], self.env, cwd or self.person.work)
+        return Window(self.lab, [self.path, *args], without_evidence(self.env), cwd or self.person.work)
 
     def interactive(self, *args, cwd=None):
         """A window that is ready for a prompt."""

@@ -59,6 +59,11 @@ def until(look, seconds=30, pause=None):
         time.sleep(pause or max(0.05, min(0.3, 8 * (time.monotonic() - began))))
 
 
+def without_evidence(env: dict[str, str]) -> dict[str, str]:
+    """A person's variables, for a program that must not count as the person because of them."""
+    return {name: value for name, value in env.items() if name != "MESSAGING_AS_PERSON"}
+
+
 def free_port():
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
@@ -301,6 +306,8 @@ class Person:
             "TERM": "xterm-256color",
             "TMPDIR": str(lab.dir / f"{name}-tmp"),
             "XDG_RUNTIME_DIR": str(lab.dir / f"{name}-run"),
+            "MESSAGING_AS_PERSON": "1",
+            "MESSAGING_RUNNER_PID": str(os.getpid()),
         }
         (self.home / ".profile").write_text(f"export PATH={shlex.quote(self.env['PATH'])}\n")  # for login shells
         subprocess.run(["git", "init", "-q"], cwd=self.work, env=self.env, check=True)
@@ -432,7 +439,7 @@ class Terminal(Window):
     """A person's own shell, in which commands are typed."""
 
     def __init__(self, person: Person) -> None:
-        super().__init__(person.lab, ["/bin/bash", "--norc"], person.env, person.work)
+        super().__init__(person.lab, ["/bin/bash", "--norc"], without_evidence(person.env), person.work)
         self._file = person.lab.dir / f"{self.name}.out"
 
     def start(self, line: str) -> None:

@@ -5,7 +5,7 @@ import subprocess
 from typing import Any
 from uuid import uuid4
 
-from support.lab import BIN, Person
+from support.lab import BIN, Person, without_evidence
 
 
 class McpHost:
@@ -15,7 +15,7 @@ class McpHost:
         self.person = person
         command = [BIN / "messaging-mcp", "--agent=claude-code", *flags]
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        self.server = subprocess.Popen(command, env=person.env, cwd=person.work, text=True, **pipes)
+        self.server = subprocess.Popen(command, env=without_evidence(person.env), cwd=person.work, text=True, **pipes)
         client = {"name": "lab", "version": "1"}
         self.request("initialize", protocolVersion="2025-06-18", capabilities={}, clientInfo=client)
         self._write({"method": "notifications/initialized"})

@@ -63,6 +63,13 @@ impl ProcessIdentity {
         arguments.iter().skip(1).map(|argument| argument.to_string_lossy().into_owned()).collect()
     }
 
+    /// Returns the names under which it was started, without folders and extensions: its program's, and its script's
+    /// if that program is Node or Bun.
+    #[must_use]
+    pub fn command_names(&self) -> Vec<String> {
+        command_names(&SystemProcessTable.arguments(self.pid))
+    }
+
     /// Whether one of its arguments is among `words`, alone or as `word=value`.
     #[must_use]
     pub fn has_argument(&self, words: &[&str]) -> bool {
@@ -98,6 +105,14 @@ impl ProcessIdentity {
     pub fn has_terminal(&self) -> bool {
         self.reads_terminal() && SystemProcessTable.is_terminal(self.pid, 1)
     }
+}
+
+fn command_names(command_line: &[OsString]) -> Vec<String> {
+    let operands = command_line.iter().filter(|word| !word.as_encoded_bytes().starts_with(b"-"));
+    let mut names = operands.filter_map(|word| Path::new(word).file_stem()?.to_str());
+    let program = names.next();
+    let script = names.next().filter(|_| matches!(program, Some("bun" | "node")));
+    program.into_iter().chain(script).map(str::to_owned).collect()
 }
 
 /// A process and its ancestors.
@@ -198,21 +213,37 @@ impl ProcessAncestry {
         job
     }
 
-    /// Whether a person evidently typed this command: it is a terminal's foreground job, reads that
-    /// terminal, and has only shells between it and a known terminal program or editor.
+    /// Whether a person evidently started this process: it belongs to the foreground job of an interactive shell, which
+    /// runs in a known terminal program or editor. Each command of a typed pipeline counts, and no command of a script.
     #[must_use]
-    pub fn is_typed(&self) -> bool {
-        self.is_user_launched_in(&SystemProcessTable)
+    pub fn is_interactive_job(&self) -> bool {
+        self.is_interactive_job_in(&SystemProcessTable)
     }
 
-    fn is_user_launched_in(&self, table: &impl ProcessTable) -> bool {
+    fn is_interactive_job_in(&self, table: &impl ProcessTable) -> bool {
+        let starter = self.ancestors.iter().find(|(_, name)| !is_launcher(name));
+        starter.is_some_and(|(process, name)| {
+            is_shell(name)
+                && table.reads_terminal(process.pid)
+                && names_no_script(&table.arguments(process.pid))
+        }) && self.is_terminals_job(table, &[])
+    }
+
+    /// Whether this process is a terminal's foreground job, reads that terminal, and has only shells between it and a
+    /// known terminal program or editor. That is also so for a script's command, and after `tmux new-window COMMAND`.
+    #[must_use]
+    pub fn reads_known_terminal(&self) -> bool {
+        self.reads_known_terminal_in(&SystemProcessTable)
+    }
+
+    fn reads_known_terminal_in(&self, table: &impl ProcessTable) -> bool {
         self.is_terminals_job(table, &[]) && table.reads_terminal(self.me.pid)
     }
 
-    /// Like [`Self::is_typed`], but its input may be redirected, and it may run under `time` or as an alias of git.
+    /// Like [`Self::reads_known_terminal`], but its input may be redirected, and it may run as an alias of git.
     #[must_use]
     pub fn is_part_of_typed_line(&self) -> bool {
-        self.is_terminals_job(&SystemProcessTable, &["git", "gtime", "time"])
+        self.is_terminals_job(&SystemProcessTable, &["git"])
     }
 
     fn is_terminals_job(&self, table: &impl ProcessTable, wrappers: &[&str]) -> bool {
@@ -292,40 +323,35 @@ pub fn pid_scope() -> Option<String> {
     SystemProcessTable.world()
 }
 
-/// Programs that only start other programs or adopt orphans.
-const BETWEEN: &[&str] = &[
+const SHELLS: &[&str] =
+    &["ash", "bash", "csh", "dash", "fish", "ksh", "mksh", "nu", "sh", "tcsh", "zsh"];
+
+/// Other programs that only start programs or adopt orphans.
+const LAUNCHERS: &[&str] = &[
     "ShellLauncher",
     "arch",
-    "ash",
-    "bash",
     "busybox",
     "caffeinate",
     "catatonit",
-    "csh",
-    "dash",
     "direnv",
     "docker-init",
     "dumb-init",
     "env",
-    "fish",
+    "gtime",
     "gtimeout",
     "init",
     "ionice",
-    "ksh",
     "launchd",
-    "mksh",
     "nice",
     "nohup",
     "sandbox-exec",
     "setsid",
-    "sh",
     "stdbuf",
     "systemd",
-    "tcsh",
+    "time",
     "timeout",
     "tini",
     "unshare",
-    "zsh",
 ];
 
 /// Programs from which a person starts commands: terminals, multiplexers, login services and
@@ -376,14 +402,38 @@ const REAPERS: &[&str] = &["catatonit", "docker-init", "dumb-init", "init", "sys
 const EDITORS: &[&str] =
     &["Code Helper", "Cursor Helper", "code", "codium", "cursor", "zed", "zed-editor"];
 
-/// [`BETWEEN`] and [`PERSONS`] on Windows. Elsewhere these names are other programs.
-const BETWEEN_ON_WINDOWS: &[&str] = &["cmd", "powershell", "pwsh", "winpty", "winpty-agent"];
+/// [`SHELLS`], [`LAUNCHERS`] and [`PERSONS`] on Windows. Elsewhere these names are other programs.
+const SHELLS_ON_WINDOWS: &[&str] = &["cmd", "powershell", "pwsh"];
+const LAUNCHERS_ON_WINDOWS: &[&str] = &["winpty", "winpty-agent"];
 const PERSONS_ON_WINDOWS: &[&str] =
     &["conemuc64", "conhost", "explorer", "mintty", "openconsole", "windowsterminal"];
 
+fn is_shell(name: &str) -> bool {
+    SHELLS.contains(&name.trim_start_matches('-'))
+        || (cfg!(windows) && SHELLS_ON_WINDOWS.contains(&name))
+}
+
+fn is_launcher(name: &str) -> bool {
+    LAUNCHERS.contains(&name) || (cfg!(windows) && LAUNCHERS_ON_WINDOWS.contains(&name))
+}
+
 fn is_shell_or_launcher(name: &str) -> bool {
-    BETWEEN.contains(&name.trim_start_matches('-'))
-        || (cfg!(windows) && BETWEEN_ON_WINDOWS.contains(&name))
+    is_shell(name) || is_launcher(name)
+}
+
+/// Whether a shell's command line has only options, so that the shell takes its commands from standard input.
+fn names_no_script(command_line: &[OsString]) -> bool {
+    // Terminals and editors load their own additions to the prompt with these.
+    const START_UP_OPTIONS: [&str; 3] = ["--init-command", "--init-file", "--rcfile"];
+    let is_option = |word: &OsString| {
+        let word = word.to_string_lossy();
+        // fish also takes its script as `--command=LINE` and as `-cLINE`.
+        word.starts_with('-') && !word.contains(['=', ' '])
+    };
+    !command_line.is_empty()
+        && command_line.iter().zip(command_line.iter().skip(1)).all(|(before, word)| {
+            is_option(word) || START_UP_OPTIONS.iter().any(|option| before == option)
+        })
 }
 
 /// Linux keeps this many bytes of a program's name; macOS keeps one more.

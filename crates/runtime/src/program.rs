@@ -3,12 +3,47 @@
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use crate::os::program::files_of;
+use crate::os::program::{self as os, files_of};
 pub use crate::os::program::{
-    command, detach, disable_file_inheritance, exec_command, in_background, input_file,
-    is_executable, named, run, shell, this_program, will_detach,
+    detach, disable_file_inheritance, exec_command, in_background, input_file, is_executable, run,
+    will_detach,
 };
+
+/// The variable with which a script says that it acts for the person. No command that is built here inherits it,
+/// because we also start agents and their code.
+pub const AS_PERSON: &str = "MESSAGING_AS_PERSON";
+
+/// Returns a command that runs our multi-call executable under another name.
+#[must_use]
+pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
+    not_as_person(os::named(executable, name))
+}
+
+/// Returns a command that runs this program again, on Unix even if an upgrade has replaced its file.
+///
+/// Errors: the path of this program cannot be determined.
+pub fn this_program() -> std::io::Result<Command> {
+    os::this_program().map(not_as_person)
+}
+
+/// Returns a command that runs a command line in the system's shell.
+#[must_use]
+pub fn shell(line: &OsStr) -> Command {
+    not_as_person(os::shell(line))
+}
+
+/// Returns a command for a program, found as a shell would find it.
+#[must_use]
+pub fn command(program: &OsStr) -> Command {
+    not_as_person(os::command(program))
+}
+
+fn not_as_person(mut command: Command) -> Command {
+    command.env_remove(AS_PERSON);
+    command
+}
 
 /// Looks a program up in the absolute folders of a `PATH` value.
 #[must_use]

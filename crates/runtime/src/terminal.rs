@@ -2,6 +2,6 @@
 //! Spec: §11
 
 pub use crate::os::terminal::{
-    EchoOffGuard, KEYBOARD, MARKS_PASTES, discard_typed, enable_escapes, has_input,
-    is_foreground_command, reads_pipe, size,
+    EchoOffGuard, MARKS_PASTES, discard_typed, enable_escapes, has_input, is_foreground_command,
+    open_keyboard, reads_pipe, size,
 };

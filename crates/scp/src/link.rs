@@ -13,7 +13,9 @@ use messaging_harness::session_file::worker::WorkerSessionFile;
 use messaging_ipc::call as ipc;
 use messaging_ipc::event::Event;
 use messaging_ipc::methods::inbox::ListItems;
-use messaging_ipc::methods::session::{HostLocation, ProcessRef, ProxiedClient, Register};
+use messaging_ipc::methods::session::{
+    ConfirmCaller, HostLocation, ProcessRef, ProxiedClient, Register,
+};
 use messaging_ipc::params::{KeyOnly, Nothing};
 use messaging_ipc::scalars::{Count, SessionKey};
 use messaging_ipc::shapes::{EntryCursor, InboxItem, SessionTier};
@@ -68,6 +70,8 @@ pub(crate) async fn follow_daemon(
 
 async fn establish_link(broker: &Rc<ScpBroker>, client: Client) -> ScpResult<()> {
     let _claiming = broker.claiming.lock().await;
+    // This server decides by itself which of its clients is the person. If the daemon refuses, it also refuses their calls.
+    let _ = client.call::<ipc::CallerConfirm>(&ConfirmCaller { answered: false }).await;
     let identity = client
         .call::<ipc::DaemonStatus>(&Nothing {})
         .await?

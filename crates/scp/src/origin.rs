@@ -23,10 +23,10 @@ impl<'a> ScpClientProcess<'a> {
     }
 
     pub(crate) fn is_person(&self) -> bool {
-        matches!(
-            ProcessCallerKind::identify(Some(&self.broker.options.place), self.family.as_ref()),
-            ProcessCallerKind::Person
-        )
+        self.family.as_ref().is_some_and(|family| {
+            family.host().is_some()
+                && !ProcessCallerKind::identify(Some(&self.broker.options.place), family).is_agent()
+        })
     }
 
     /// Returns the client's process and its ancestors, the nearest first.

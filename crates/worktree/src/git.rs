@@ -206,7 +206,7 @@ impl<'a> GitRunner<'a> {
         program: &Path,
         args: impl IntoIterator<Item: AsRef<OsStr>>,
     ) -> io::Result<Command> {
-        let mut git = Command::new(program);
+        let mut git = messaging_runtime::program::command(program.as_os_str());
         confine_search_paths(&mut git);
         for name in LOCAL_VARIABLES {
             git.env_remove(name);

@@ -123,6 +123,10 @@ enum IpcCloseReason {
 /// was reused meanwhile gives another process's ancestry.
 fn client_ancestry(stream: &LocalStream, services: &RunningServices) -> ClientProcessAncestry {
     let pid = local::peer(stream);
+    // A program that runs the daemon in its own process is no agent's command.
+    if pid == Some(std::process::id()) {
+        return ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() };
+    }
     let service = pid.and_then(|pid| services.of_process(pid));
     let family = if service.is_none() { pid.and_then(ProcessAncestry::of) } else { None };
     let Some(ancestry) = family else {
@@ -130,16 +134,18 @@ fn client_ancestry(stream: &LocalStream, services: &RunningServices) -> ClientPr
     };
     let id = |process: ProcessIdentity| ProcessId { pid: process.pid, start: process.start };
     let host = ancestry.agents_host();
+    let shows_person = caller::shows_person(&ancestry);
     ClientProcessAncestry {
         process: Some(id(ancestry.me)),
         host: host.map(id),
         shares_hosts_session: host
             .is_some_and(|host| host.session_id() == ancestry.me.session_id()),
         is_started_by_window: caller::is_started_by_window(&ancestry),
-        is_typed: ancestry.is_typed(),
+        shows_person,
+        is_typed: shows_person && ancestry.reads_known_terminal(),
         // This cannot be detected on Windows.
         has_terminal: cfg!(unix) && ancestry.me.reads_terminal(),
-        shows_agent: caller::looks_like_agent(&ancestry) || caller::is_mcp_server(ancestry.me),
+        shows_agent: caller::shows_agent(&ancestry) || caller::is_mcp_server(ancestry.me),
         ancestors: ancestry.ancestors.iter().map(|(process, _)| id(*process)).collect(),
         service,
     }

@@ -32,6 +32,7 @@ pub(crate) fn messagingd(words: &[&str]) -> Command {
     command
         .args(["--exact", "shell::process::child", "--nocapture", "--test-threads", "1"])
         .env(WORDS, words.join("\n"))
+        .env("MESSAGING_RUNNER_PID", std::process::id().to_string())
         .env_remove("MESSAGING_HOME")
         .env_remove("MESSAGING_LOG")
         .stdin(Stdio::null())

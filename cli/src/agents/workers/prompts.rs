@@ -4,14 +4,13 @@
 use messaging_actions::permission;
 use messaging_actions::wording;
 use messaging_core::ids::{SessionName, Ulid};
-use messaging_harness::caller::ProcessCallerKind;
 use messaging_ipc::call;
 use messaging_ipc::methods::activity::AnswerApproval;
 use messaging_ipc::shapes::Approval;
-use messaging_runtime::ancestry::ProcessAncestry;
 
 use crate::context::{CliContext, DaemonLink};
 use crate::error::ErrorFormat;
+use crate::invocation::evidence;
 use crate::terminal::prompt::{self, BackgroundQuestion};
 use crate::terminal::render::approval::render_for_confirmation;
 
@@ -33,8 +32,7 @@ impl PromptsDuringWait {
         let can_ask = context.screen.tty
             && !context.globals.json
             && prompt::can_ask()
-            && matches!(context.caller(), ProcessCallerKind::Person)
-            && ProcessAncestry::current().is_some_and(|family| family.is_typed());
+            && evidence::is_typed(context);
         can_ask.then(Self::default)
     }
 

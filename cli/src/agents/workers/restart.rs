@@ -78,7 +78,7 @@ pub(crate) async fn restart(
     send: &msg::Send,
 ) -> Result<Option<Sent>, CliError> {
     let (Target::Agent(to), [part]) = (&send.to, &send.parts[..]) else { return Ok(None) };
-    let (Some(Content::Text(text)), Ok(())) = (part.content(), access::require_person(context))
+    let (Some(Content::Text(text)), Ok(())) = (part.content(), access::refuse_agent(context))
     else {
         return Ok(None);
     };

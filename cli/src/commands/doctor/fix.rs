@@ -11,8 +11,7 @@ use messaging_runtime::files;
 use crate::commands::setup::SetupArgs;
 use crate::computer::harness_setup::errors::to_cli_error;
 use crate::computer::harness_setup::{
-    change_lines, describe_permissions, detect_harness_version, old_version_warning,
-    user_settings_dirs,
+    change_lines, describe_permissions, detect_harness_version, user_settings_dirs, version_refusal,
 };
 use crate::computer::health::harnesses::scopes;
 use crate::context::CliContext;
@@ -131,7 +130,7 @@ async fn plan_setup_repair(
 
     let chosen_options = edited_files.repair_options(&installed_setup, scope);
     if let Some((why, next)) =
-        old_version_warning(harness, detect_harness_version(context, harness).await)
+        version_refusal(context, harness, detect_harness_version(context, harness).await)
         && !chosen_options.no_hooks
     {
         return Err(CliError::usage(why, next));

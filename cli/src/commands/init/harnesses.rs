@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use crate::commands::setup::SetupArgs;
 use crate::computer::harness_setup::errors::describe;
 use crate::computer::harness_setup::{
-    change_lines, describe_permissions, detect_harness_version, is_installed, old_version_warning,
-    other_home_of, untested_version_warning, user_settings_dirs,
+    change_lines, describe_permissions, detect_harness_version, is_installed, other_home_of,
+    untested_version_warning, user_settings_dirs, version_refusal,
 };
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -61,7 +61,7 @@ impl InitHarnessPlan {
                 let version = detect_harness_version(context, harness).await;
                 untested
                     .extend(untested_version_warning(harness, version).map(|why| (harness, why)));
-                let state = match old_version_warning(harness, version) {
+                let state = match version_refusal(context, harness, version) {
                     Some((why, next)) => HarnessSetupStatus::Failed(format!("{why}; {next}")),
                     None => plan_harness_setup(context, harness, &settings_dirs)?,
                 };

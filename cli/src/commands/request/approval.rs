@@ -8,13 +8,13 @@ use messaging_ipc::methods::activity::AnswerApproval;
 use messaging_ipc::methods::consent::Answer;
 use messaging_ipc::scalars::Str;
 use messaging_ipc::shapes::Approval;
-use messaging_runtime::ancestry::ProcessAncestry;
 use serde_json::json;
 
 use super::answer::RequestAnswerOptions;
 use crate::context::{CliContext, DaemonLink};
 use crate::error::CliError;
 use crate::invocation::access::OWN_TERMINAL;
+use crate::invocation::evidence;
 use crate::terminal::render::approval::render_for_confirmation;
 use crate::terminal::render::{self, CliOutput, TableCell, format_past_time};
 use crate::terminal::screen::OutputSettings;
@@ -34,8 +34,8 @@ pub(super) fn approval_row(screen: &OutputSettings, approval: &Approval) -> [Tab
 }
 
 /// Whether `request always` would accept this prompt from this caller.
-pub(super) fn offers_always(approval: &Approval) -> bool {
-    approval.can_always && ProcessAncestry::current().is_some_and(|family| family.is_typed())
+pub(super) fn offers_always(context: &CliContext, approval: &Approval) -> bool {
+    approval.can_always && evidence::is_typed(context)
 }
 
 /// Answers a permission prompt. Before allowing it, shows the prompt and asks for confirmation.
@@ -51,7 +51,7 @@ pub(super) async fn answer(
     let allow = match answer {
         Answer::Once => true,
         Answer::Decline => false,
-        Answer::Always if offers_always(approval) && !all => true,
+        Answer::Always if offers_always(context, approval) && !all => true,
         _ => {
             let error_message = if !approval.can_always {
                 "this permission prompt can only be allowed once, or denied"

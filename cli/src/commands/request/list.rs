@@ -103,7 +103,7 @@ impl RequestListArgs {
         if !context.screen.tty {
             return Ok(report);
         }
-        let hints = answer_hints(!waiting_requests.requests.is_empty(), &approvals);
+        let hints = answer_hints(context, !waiting_requests.requests.is_empty(), &approvals);
         Ok(if hints.is_empty() { report } else { report.with_note(hints.join("\n")) })
     }
 }
@@ -111,12 +111,12 @@ impl RequestListArgs {
 const ALL_ANSWERS: &str = "`messaging allow ID [--always]` or `messaging deny ID`";
 
 /// Lists the answers that the requests and each agent's prompts accept.
-fn answer_hints(has_requests: bool, approvals: &[Approval]) -> Vec<String> {
+fn answer_hints(context: &CliContext, has_requests: bool, approvals: &[Approval]) -> Vec<String> {
     let format_hint = |whom: &str, verbs: &str| format!("Answer {whom}with {verbs}.");
     let hint_for_prompt = |approval: &Approval| {
         let verbs = if !approval.can_allow {
             "`messaging deny ID`"
-        } else if super::approval::offers_always(approval) {
+        } else if super::approval::offers_always(context, approval) {
             ALL_ANSWERS
         } else {
             "`messaging allow ID` or `messaging deny ID`"

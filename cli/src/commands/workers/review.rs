@@ -90,7 +90,7 @@ pub(super) async fn given_or_only_worker(
         return Ok(name);
     }
     crate::input::candidates::require_terminal(verb)?;
-    crate::invocation::access::require_person(context)?;
+    crate::invocation::access::refuse_agent(context)?;
 
     let workers = caller.list(true).await?;
     let running =

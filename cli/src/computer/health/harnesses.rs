@@ -129,16 +129,34 @@ pub(crate) fn has_broken_hook_program(context: &CliContext, harnesses: &[Harness
     })
 }
 
-/// Warns if a harness is installed, but none is set up.
-pub(super) fn check_any_is_set_up(context: &CliContext) -> Option<DoctorCheck> {
-    let places = user_settings_dirs(context).ok()?;
-    let harness =
-        Harness::EVERY.iter().find(|harness| is_installed(context, **harness, &places))?;
-    let message =
-        format!("{} is installed, but no harness has the messaging tools", harness.title());
-    (!is_any_set_up(context)).then(|| {
+/// Lists the installed harnesses that are set up neither for the user nor for the current project. An editor is left
+/// out, because many people use it without an agent.
+pub(crate) fn find_not_set_up(context: &CliContext) -> Vec<Harness> {
+    let Ok(places) = user_settings_dirs(context) else { return Vec::new() };
+    let current_dir = std::env::current_dir().unwrap_or_else(|_| places.user.clone());
+    let scopes = scopes(&current_dir, &places);
+    let lacks_setup = |harness: &Harness| {
+        harness.row().versions.is_some()
+            && is_installed(context, *harness, &places)
+            && scopes.iter().all(|scope| {
+                matches!(InstalledHarnessSetup::read(*harness, scope, &places), Ok(None))
+            })
+    };
+    Harness::EVERY.iter().copied().filter(lacks_setup).collect()
+}
+
+/// Warns of each installed harness that is not set up, unless one of the `earlier` checks is about it.
+pub(super) fn check_not_set_up(context: &CliContext, earlier: &[DoctorCheck]) -> Vec<DoctorCheck> {
+    let is_reported = |harness: &Harness| {
+        earlier
+            .iter()
+            .any(|check| check.id == harness.name() && check.state != DoctorCheckStatus::Ok)
+    };
+    let warn = |harness: Harness| {
+        let message = format!("{} is installed, but has no messaging tools", harness.title());
         DoctorCheck::warn("harnesses", message, "run `messaging init`.").with_code("not_set_up")
-    })
+    };
+    find_not_set_up(context).into_iter().filter(|harness| !is_reported(harness)).map(warn).collect()
 }
 
 /// Returns why a harness would not run our hooks in a folder, and how to fix it.

@@ -60,6 +60,10 @@ impl StatusCommandData {
         for (label, problem) in &self.server_problems {
             facts.add_styled(label, problem, TextStyle::Bad);
         }
+        if !self.not_set_up.is_empty() {
+            let titles: Vec<_> = self.not_set_up.iter().map(|harness| harness.title()).collect();
+            facts.add("Not set up", format!("{}; run `messaging init`", titles.join(", ")));
+        }
         for advice in &self.channel_advice {
             facts.add_styled("Channel", advice, TextStyle::Warn);
         }

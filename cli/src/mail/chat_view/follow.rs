@@ -128,6 +128,10 @@ impl ChatFollower {
                 |error: &_| self.context.print_note(&format!("You cannot type here: {error}."));
             KeyboardReader::open(mode).inspect_err(warn).ok()
         };
+        if can_type(&self.context) {
+            // The question cannot be asked once the chat reads the keys.
+            crate::invocation::evidence::find(&self.context);
+        }
         let mut keyboard = can_type(&self.context).then(open_keyboard).flatten();
         let draws_input_line = keyboard.is_some() && mode == TerminalMode::Keys;
         let mut output_mode = if self.context.globals.json {

@@ -196,6 +196,19 @@ impl Levels {
         *self == Self::default()
     }
 
+    /// Whether these levels may allow more than `earlier`. An unset level's default is not known here, so a change
+    /// counts unless it is to the strictest level, or mutes an open chat.
+    #[must_use]
+    pub fn may_widen(&self, earlier: &Self) -> bool {
+        let mutes = (earlier.chat, self.chat) == (Some(ChatLevel::Open), Some(ChatLevel::Muted));
+        (self.chat != earlier.chat && self.chat != Some(ChatLevel::Blocked) && !mutes)
+            || (self.agent_mail != earlier.agent_mail
+                && self.agent_mail != Some(AgentMailLevel::Blocked))
+            || (self.ask != earlier.ask && self.ask != Some(AskLevel::No))
+            || self.trusted_until > earlier.trusted_until
+            || (self.discoverable != earlier.discoverable && self.discoverable != Some(false))
+    }
+
     /// Returns the restrictive levels. These stay in effect after the signing device is removed.
     #[must_use]
     pub fn restricting(&self) -> Self {

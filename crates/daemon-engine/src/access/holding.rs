@@ -16,6 +16,7 @@ use super::share_list::last_departure;
 use super::{AccessRules, Permit};
 use crate::clients::sessions::mailbox;
 use crate::realm::EnvelopeRecipient;
+use crate::store::rooms::RoomKey;
 use crate::store::send_grants::{self, SendGrantRow};
 use crate::store::{channels, inbox, sessions};
 
@@ -31,9 +32,30 @@ pub(crate) enum Readers<'a> {
     Channel(&'a Ulid),
 }
 
+impl<'a> Readers<'a> {
+    /// Returns the readers of a chat.
+    pub(crate) const fn of_room(room: &'a RoomKey) -> Self {
+        match room {
+            RoomKey::Dm(person) => Self::Person(person),
+            RoomKey::Channel(id) => Self::Channel(id),
+        }
+    }
+}
+
 impl AccessRules<'_> {
-    /// Returns why a message of `agent` has to wait for the person, or `None` if it may leave.
+    /// Returns why a message of `author` has to wait for the person, or `None` if it may leave.
     pub(crate) fn reason_to_hold(
+        &self,
+        author: &SessionName,
+        readers: Readers<'_>,
+    ) -> Result<Option<HoldCause>, StoreError> {
+        let cause = self.reason_to_hold_for_agent(author, readers)?;
+        let is_script = cause.is_some()
+            && sessions::by_name(self.view, author)?.is_some_and(|session| session.is_cli());
+        Ok(if is_script { Some(HoldCause::Script) } else { cause })
+    }
+
+    fn reason_to_hold_for_agent(
         &self,
         agent: &SessionName,
         readers: Readers<'_>,

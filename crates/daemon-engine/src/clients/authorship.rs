@@ -1,9 +1,12 @@
 //! Tells an agent from the person's own program, and a window's server from anything that an agent can start.
 //! Spec: §11 "Held messages"
 
+use messaging_core::code::Code;
+use messaging_ipc::error::{Reason, Refusal};
 use messaging_store::{StoreError, StoreReader};
 
 use super::ipc::IpcConnections;
+use crate::engine::DaemonEngine;
 use crate::store::session_kind::SessionKind;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::{session_origins, workers};
@@ -11,8 +14,8 @@ use crate::turn::input::{ConnId, SocketTier};
 
 /// Whether a model may have written what a client sends as this session.
 ///
-/// That is so for our MCP server and plugins, which say it when they register, for an SCP endpoint, and for whatever an
-/// agent has started. A client on the agent socket whose origin cannot be seen counts too.
+/// That is so for our MCP server and plugins, which say it when they register, for an SCP endpoint, for a worker, and
+/// for any client without evidence of the person.
 pub(crate) fn is_agent(
     ipc: &IpcConnections,
     view: &StoreReader<'_>,
@@ -24,14 +27,23 @@ pub(crate) fn is_agent(
     Ok(match session.kind() {
         // The person gave an offer or a share its yes, and a guest's mail stays on this device.
         SessionKind::Offer | SessionKind::Share | SessionKind::Guest => false,
-        SessionKind::Terminal => ipc.is_in_agents_shell(conn),
-        SessionKind::Worker => has_model || !is_persons_command(view, session)?,
+        // Even a plain command, because any script can start one.
+        SessionKind::Worker => true,
         SessionKind::Agent if has_model || has_agents_name(view, session)? => true,
-        SessionKind::Agent if ipc.tier(conn) == Some(SocketTier::Admin) => {
-            ipc.is_in_agents_shell(conn)
-        }
-        SessionKind::Agent => !ipc.may_be_persons_program(conn),
+        // There, registering has made the client's parent a host.
+        SessionKind::Agent if ipc.tier(conn) == Some(SocketTier::Agent) => !ipc.shows_person(conn),
+        SessionKind::Agent | SessionKind::Terminal => !ipc.is_positively_person(conn),
     })
+}
+
+/// Checks that the person makes a call. Under a supervising host, that host's grant has decided it.
+///
+/// Errors: `forbidden`.
+pub(crate) fn require_person(engine: &DaemonEngine, conn: ConnId) -> Result<(), Refusal> {
+    if engine.supervisor.is_some() || engine.ipc.is_positively_person(conn) {
+        return Ok(());
+    }
+    Err(Reason::NeedsPerson.refusal(Code::Forbidden))
 }
 
 /// Whether an agent has started a session, and so has chosen its name.

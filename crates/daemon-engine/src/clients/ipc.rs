@@ -36,6 +36,8 @@ pub(crate) struct IpcConnections {
     /// outlives its client, because the agent's shell does too. Stale entries are harmless, because
     /// a dead process is never the ancestor of a client.
     hosts: BTreeSet<ProcessId>,
+    /// The processes that have called `caller.confirm`, each with the connection that did.
+    confirmed: BTreeMap<ProcessId, ConnId>,
     /// The sessions that existed when the daemon started. Their servers need a moment to connect again.
     pub(crate) sessions_at_start: BTreeSet<SessionId>,
 }
@@ -283,25 +285,32 @@ impl IpcConnections {
         (connection.lineage.is_typed && !self.is_in_agents_shell(conn)).then_some(TypedIn::Terminal)
     }
 
-    /// Whether the client uses the admin socket, was not started by an agent, and has a terminal or
-    /// a visible parent process. The page's server counts too.
+    /// Whether the client uses the admin socket, has evidence of the person, and was not started by an agent.
     pub(crate) fn is_positively_person(&self, conn: ConnId) -> bool {
-        let has_visible_origin = |lineage: &ClientProcessAncestry| {
-            lineage.has_terminal
-                || lineage.host.is_some()
-                || lineage.service == Some(SupervisedService::Page)
-        };
-        self.connections.get(&conn).is_some_and(|connection| {
-            connection.tier == SocketTier::Admin && has_visible_origin(&connection.lineage)
-        }) && !self.is_in_agents_shell(conn)
+        self.tier(conn) == Some(SocketTier::Admin)
+            && self.shows_person(conn)
+            && !self.is_in_agents_shell(conn)
     }
 
-    /// Whether a client on the agent socket may be the person's own program, because nothing shows that an agent
-    /// started it, and its origin is visible.
-    pub(crate) fn may_be_persons_program(&self, conn: ConnId) -> bool {
+    /// Whether the client has evidence of the person, and nothing outside this daemon shows that an agent started it.
+    /// The page's server acts for a paired browser.
+    pub(crate) fn shows_person(&self, conn: ConnId) -> bool {
         self.connections.get(&conn).is_some_and(|IpcConnectionState { lineage, .. }| {
-            !lineage.shows_agent && (lineage.has_terminal || lineage.host.is_some())
+            let is_page = lineage.service == Some(SupervisedService::Page);
+            !lineage.shows_agent && (lineage.shows_person || lineage.is_typed || is_page)
         })
+    }
+
+    /// Records that the client itself has found evidence of the person. While this connection is open, that holds for
+    /// each new one of its process too.
+    pub(crate) fn confirm_person(&mut self, conn: ConnId, has_answered: bool) {
+        if let Some(connection) = self.connections.get_mut(&conn) {
+            connection.lineage.shows_person = true;
+            connection.lineage.is_typed |= has_answered && connection.lineage.has_terminal;
+            if let Some(process) = connection.lineage.process {
+                self.confirmed.insert(process, conn);
+            }
+        }
     }
 
     /// Whether any connection holds the session's key.
@@ -424,8 +433,14 @@ pub(crate) fn on_connection_opened(
     cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
     tier: SocketTier,
-    lineage: ClientProcessAncestry,
+    mut lineage: ClientProcessAncestry,
 ) {
+    let confirmed = lineage.process.and_then(|process| ipc.confirmed.get(&process));
+    if let Some(earlier) = confirmed.and_then(|conn| ipc.connections.get(conn)) {
+        lineage.shows_person = true;
+        lineage.is_typed |= earlier.lineage.is_typed;
+    }
+
     let connection = IpcConnectionState {
         tier,
         lineage,
@@ -448,6 +463,7 @@ pub(crate) fn on_connection_closed(
     cx: &mut TurnContext<'_, '_>,
     conn: ConnId,
 ) -> Result<(), StoreError> {
+    engine.ipc.confirmed.retain(|_, confirming| *confirming != conn);
     engine.calls.on_connection_closed(conn);
     if engine.waiters.on_connection_closed(conn) {
         engine.presence.mark_changed();

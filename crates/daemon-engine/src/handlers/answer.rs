@@ -75,7 +75,7 @@ pub(super) fn draft(
     call: &IpcCallContext,
     params: SubmitDraft,
 ) -> HandlerResult<SubmittedDraft> {
-    super::share::require_person(engine, call)?;
+    super::worker::refuse_under_host(engine)?;
     call.refuse_secrets(cx)?;
     let question = find_question(engine, cx, &params.id)?;
     let asker = Readers::Person(&question.peer.person);

@@ -16,6 +16,7 @@ use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::clients::activity::ToolCall;
 use crate::clients::approvals::{self, NOTIFY_MS, PER_AGENT, PendingPrompt};
+use crate::clients::authorship::require_person;
 use crate::engine::DaemonEngine;
 use crate::people::approvers::answering;
 use crate::store::allowed_calls::{self, AllowedCall};
@@ -161,10 +162,8 @@ pub(super) fn answer(
 ) -> HandlerResult<Done> {
     refuse_under_host(engine)?;
     let AnswerApproval { id, allow, .. } = params;
-    if allow && !engine.ipc.is_positively_person(call.conn()) {
-        let refusal_message =
-            "allowing runs a command, so the caller needs a terminal or visible parent processes";
-        return Err(CallError::refused(Code::Forbidden, refusal_message));
+    if allow {
+        require_person(engine, call.conn())?;
     }
     if params.always && !engine.approvals.ended_prompt_ids().contains(&id) {
         return allow_always(engine, cx, call, &params);

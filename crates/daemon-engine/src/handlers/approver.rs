@@ -10,6 +10,7 @@ use super::device::check_is_own;
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::agents::withholding;
+use crate::clients::authorship::require_person;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::approvers::{self, MAX_APPROVERS};
@@ -50,10 +51,7 @@ pub(super) fn set(
         .filter(|id| *id != device)
         .collect();
     if listed {
-        if !engine.ipc.is_positively_person(call.conn()) {
-            let error_message = "an approver can run commands here, so the caller needs a terminal or visible parent processes";
-            return Err(CallError::refused(Code::Forbidden, error_message));
-        }
+        require_person(engine, call.conn())?;
         check_is_own(engine, &device)?;
         if ids.len() >= MAX_APPROVERS {
             return Err(CallError::refused(Code::TooLarge, "a device has at most 16 approvers"));

@@ -78,14 +78,9 @@ pub(super) fn list(
 pub(super) fn confirm(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
+    _: &IpcCallContext,
     ConfirmDevice { device }: ConfirmDevice,
 ) -> HandlerResult<Done> {
-    // A supervising host authorizes each call itself.
-    if !engine.has_host() && !engine.ipc.is_positively_person(call.conn()) {
-        let why = "a confirmed device can instruct your agents, so the caller needs a terminal or visible parent processes";
-        return Err(CallError::refused(Code::Forbidden, why));
-    }
     if engine.realm.device(&device).is_none() {
         return Err(not_found("no current device has that id"));
     }

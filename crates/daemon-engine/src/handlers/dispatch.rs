@@ -20,7 +20,7 @@ use super::{
     share, task, tau, team, unknown_session_error, wake, web, why, window, worker,
 };
 use crate::clients::ipc::{IpcConnections, ReplyHandle};
-use crate::clients::sessions;
+use crate::clients::{authorship, sessions};
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory::{self, ParkedCall};
 use crate::membership::rotation;
@@ -95,6 +95,9 @@ fn check_access(
     let has_supervisor = engine.supervisor.is_some();
     if !method.is_open_to_agents_shell() && !has_supervisor && engine.ipc.is_agents_command(conn) {
         return Err(Reason::AgentsShell.refusal(Code::Forbidden));
+    }
+    if method.needs_person() {
+        authorship::require_person(engine, conn)?;
     }
     if engine.is_stopping() && !method.is_served_while_stopping() {
         return Err(Refusal::new(Code::DaemonUnavailable, "the daemon is stopping"));

@@ -18,6 +18,7 @@ use messaging_store::{StoreError, StoreReader};
 
 use super::{HandlerResponse, HandlerResult, IpcCallContext, invalid_field_error};
 use crate::access::share_list::last_departure;
+use crate::clients::authorship::require_person;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::local_names::unambiguous_channel;
@@ -71,7 +72,8 @@ pub(super) fn set_send(
         return Ok(HandlerResponse::Now(Done::OK));
     }
 
-    super::share::require_person(engine, call)?;
+    super::worker::refuse_under_host(engine)?;
+    require_person(engine, call.conn())?;
     let mut left_at = None;
     if let Subject::Person(person) = &subject {
         if engine.rules(cx).is_own(person) {
@@ -92,10 +94,13 @@ pub(super) fn set_send(
 pub(super) fn set(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    _: &IpcCallContext,
+    call: &IpcCallContext,
     params: SetGrant,
 ) -> HandlerResult<GrantSet> {
     let (subject, levels) = parse_subject_and_levels(engine, cx, params)?;
+    if levels.may_widen(&grants::current_levels(cx, &subject)?) {
+        require_person(engine, call.conn())?;
+    }
     let grant = grants::sign_replacement_grant(engine, cx, &subject, levels)?;
     if let Some(person) = newly_trusted(cx, &subject, &levels)? {
         confirming::confirm_all(engine, cx, person)?;

@@ -7,6 +7,7 @@ use messaging_ipc::params::Nothing;
 
 use super::worker::refuse_under_host;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
+use crate::clients::authorship::require_person;
 use crate::engine::DaemonEngine;
 use crate::events::LogEvent;
 use crate::people::history;
@@ -44,9 +45,8 @@ pub(super) fn set(
 ) -> HandlerResult<HistoryLinks> {
     refuse_under_host(engine)?;
     super::device::check_is_own(engine, &device)?;
-    if linked && !engine.ipc.is_positively_person(call.conn()) {
-        let error_message = "a linked device gets all your chats, so the caller needs a terminal or visible parent processes";
-        return Err(CallError::refused(Code::Forbidden, error_message));
+    if linked {
+        require_person(engine, call.conn())?;
     }
     let mut others = history_links::linked(cx.tx)?;
     others.retain(|other| *other != device && engine.realm.device(other).is_some());

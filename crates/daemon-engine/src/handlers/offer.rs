@@ -32,14 +32,10 @@ use crate::turn::input::{DaemonEffect, SupervisedService};
 pub(super) fn set(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
+    _: &IpcCallContext,
     SetOffer { offer_key, name, devices, agents, max }: SetOffer,
 ) -> HandlerResult<OfferSet> {
     refuse_under_host(engine)?;
-    if !engine.ipc.is_positively_person(call.conn()) {
-        let error_message = "an offer lets other devices run commands here, so the caller needs a terminal or visible parent processes";
-        return Err(CallError::refused(Code::Forbidden, error_message));
-    }
     let mut result = OfferSet::default();
     for id in &devices {
         let device = engine.realm.device(id).ok_or_else(|| not_found("unknown device"))?;

@@ -3,17 +3,22 @@
 
 mod to_agent;
 
+use messaging_core::ids::SessionName;
 use messaging_ipc::methods::conv::{LineSent, PersonSend};
 use messaging_ipc::methods::daemon::Attached;
 use messaging_ipc::scalars::Room;
 use messaging_ipc::shapes::{Done, Part};
+use messaging_store::StoreError;
 use serde_json::json;
 
 use self::to_agent::AgentsNote;
 use super::idempotency::IdempotentCall;
 use super::msg::check_size;
 use super::{HandlerResponse, HandlerResult, IpcCallContext, conv, invalid_field_error};
+use crate::access::holding::Readers;
+use crate::clients::authorship::require_person;
 use crate::clients::causal_budget;
+use crate::clients::sessions::mailbox;
 use crate::engine::DaemonEngine;
 use crate::membership::key_directory;
 use crate::people::chats::{self, ChatMessageDraft};
@@ -33,6 +38,11 @@ pub(super) fn send(
         &chats::addressees(cx.tx, &params.conversation)?,
     )?;
     let room_key = chats::resolve_for_writing(&engine.realm, cx.tx, &params.conversation)?;
+    // A chat message in the person's own name is never held. A script can send it from a mailbox instead.
+    let author = SessionName::parse(mailbox::NAME).or(Err(StoreError::Other))?;
+    if engine.rules(cx).reason_to_hold(&author, Readers::of_room(&room_key))?.is_some() {
+        require_person(engine, call.conn())?;
+    }
     let thread = conv::resolve_thread(cx, ChatTable::BOTH, &room_key, params.thread.as_ref())?;
     let text = params.text.as_str();
     check_size(text)?;

@@ -7,8 +7,8 @@ use messaging_core::code::Code;
 use messaging_core::file::StoredFile;
 use messaging_core::ids::Ulid;
 use messaging_ipc::methods::consent::{
-    AnswerPreview, AnswerRequest, Answered, GetRequest, ListRequests, RequestText, Requests,
-    RevokeApproval, RevokedApprovals,
+    Answer, AnswerPreview, AnswerRequest, Answered, GetRequest, ListRequests, RequestText,
+    Requests, RevokeApproval, RevokedApprovals,
 };
 use messaging_ipc::methods::offer::OfferTask;
 use messaging_ipc::shapes::{Approved, Part};
@@ -19,6 +19,7 @@ use super::answer::earlier_answers;
 use super::{HandlerResponse, HandlerResult, IpcCallContext};
 use crate::access::Permit;
 use crate::agents::{held_messages, unapproved};
+use crate::clients::authorship::require_person;
 use crate::clients::views::{
     message_text, readable_content, readable_with_chain, received_message, to_inbox_item,
 };
@@ -165,8 +166,21 @@ pub(super) fn get(
     Ok(HandlerResponse::Now(result))
 }
 
-/// Applies the person's answer.
+/// Applies the person's answer. A script may only refuse.
 pub(super) fn answer(
+    engine: &mut DaemonEngine,
+    cx: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: AnswerRequest,
+) -> HandlerResult<Answered> {
+    if !matches!(params.answer, Answer::Decline | Answer::Block) {
+        require_person(engine, call.conn())?;
+    }
+    apply_answer(engine, cx, call, params)
+}
+
+/// Applies an answer that is known to be the person's, or that only refuses.
+pub(super) fn apply_answer(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
     call: &IpcCallContext,

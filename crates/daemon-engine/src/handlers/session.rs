@@ -8,7 +8,8 @@ use messaging_ipc::error::Reason;
 use messaging_ipc::methods::folders::FolderPlace;
 use messaging_ipc::methods::offer::OFFER_CLIENT;
 use messaging_ipc::methods::session::{
-    CheckCaller, CheckedCaller, Host, Register, RegisterGuest, Registered, ResetSession, Update,
+    CheckCaller, CheckedCaller, ConfirmCaller, Host, Register, RegisterGuest, Registered,
+    ResetSession, Update,
 };
 use messaging_ipc::methods::window::AgentWindow;
 use messaging_ipc::params::KeyOnly;
@@ -336,6 +337,18 @@ pub(super) fn check_caller(
         engine.ipc.is_agent_process(&ProcessId { pid: ancestor.pid, start: ancestor.start })
     });
     Ok(HandlerResponse::Now(CheckedCaller { agent: is_agent }))
+}
+
+/// Accepts a client's word that the person runs it. That is worth as much as `MESSAGING_AS_PERSON=1`, and an agent's
+/// shell cannot call it.
+pub(super) fn confirm_caller(
+    engine: &mut DaemonEngine,
+    _: &mut TurnContext<'_, '_>,
+    call: &IpcCallContext,
+    params: ConfirmCaller,
+) -> HandlerResult<Done> {
+    engine.ipc.confirm_person(call.conn(), params.answered);
+    Ok(HandlerResponse::Now(Done::OK))
 }
 
 /// Registers a guest; this connection holds its key from now on.

@@ -17,7 +17,7 @@ use crate::process::restore::RestoredAccess;
 use crate::store::inbox;
 use crate::store::sessions::{self, SessionRow};
 use crate::store::shares::{self, ShareAskers, SharePolicy};
-use crate::turn::ctx::{CallError, CallResult, TurnContext};
+use crate::turn::ctx::{CallError, TurnContext};
 use crate::turn::input::DaemonEffect;
 
 const MAX_SHARES: usize = 16;
@@ -26,10 +26,10 @@ const MAX_SHARES: usize = 16;
 pub(super) fn set(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
+    _: &IpcCallContext,
     params: SetShare,
 ) -> HandlerResult<Done> {
-    require_person(engine, call)?;
+    refuse_under_host(engine)?;
     key_directory::check_records_fresh(engine, cx, params.people.iter())?;
     if params
         .people
@@ -110,14 +110,4 @@ pub(super) fn list(
 
     result.shares.sort_by(|left, right| left.name.cmp(&right.name));
     Ok(HandlerResponse::Now(result))
-}
-
-/// Refuses to give out files for a caller that may be an agent.
-pub(super) fn require_person(engine: &DaemonEngine, call: &IpcCallContext) -> CallResult<()> {
-    refuse_under_host(engine)?;
-    if engine.ipc.is_positively_person(call.conn()) {
-        return Ok(());
-    }
-    let why = "this lets other people obtain your files, so the caller needs a terminal or visible parent processes";
-    Err(CallError::refused(Code::Forbidden, why))
 }

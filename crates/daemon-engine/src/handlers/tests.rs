@@ -21,7 +21,12 @@ fn connect(engines: &mut DaemonEngineFixture, at: usize, tier: SocketTier) -> u6
     // Far above the ids that `DaemonEngineFixture::session` assigns.
     let conn =
         1_000_000 + engines.daemons.iter().map(|daemon| daemon.log.len() as u64).sum::<u64>();
-    engines.open_client(at, conn, tier, crate::ClientProcessAncestry::default());
+    engines.open_client(
+        at,
+        conn,
+        tier,
+        crate::ClientProcessAncestry { shows_person: true, ..Default::default() },
+    );
     conn
 }
 

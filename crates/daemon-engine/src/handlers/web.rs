@@ -50,14 +50,10 @@ pub(super) fn reload(
 pub(super) fn pair(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
+    _: &IpcCallContext,
     _: Nothing,
 ) -> HandlerResult<PairingCode> {
     refuse_under_host(engine)?;
-    if !engine.ipc.is_positively_person(call.conn()) {
-        let error_message = "a paired browser can run commands here, so the caller needs a terminal or visible parent processes";
-        return Err(CallError::refused(Code::Forbidden, error_message));
-    }
     if !is_serving(engine) {
         return Err(CallError::refused(Code::InvalidState, "the page is not being served"));
     }

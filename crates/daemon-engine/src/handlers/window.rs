@@ -312,7 +312,7 @@ fn apply_choice(
     }
 
     let params = consent::AnswerRequest::new(id, answer);
-    if let HandlerResponse::Now(answered) = request::answer(engine, cx, call, params)?
+    if let HandlerResponse::Now(answered) = request::apply_answer(engine, cx, call, params)?
         && let Some(code) = answered.undelivered.get(&id)
     {
         return Err(CallError::refused(*code, "the request can no longer be delivered"));

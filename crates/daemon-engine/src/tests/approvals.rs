@@ -25,7 +25,7 @@ fn with_person() -> (DaemonEngineFixture, TestSessionHandle) {
         &mut engines,
         PERSON,
         SocketTier::Admin,
-        ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+        ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() },
     );
     (engines, lead)
 }
@@ -317,7 +317,7 @@ fn the_computer_stays_awake_while_the_person_is_away_also_after_a_restart() {
             &mut engines,
             PERSON,
             SocketTier::Admin,
-            ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+            ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() },
         );
     }
     assert_eq!(engines.daemons[0].stays_awake, [true, true, false]);

@@ -95,8 +95,11 @@ fn a_prompt_reaches_only_the_approver_and_its_answer_reaches_the_hook_once() {
     let prompt = listed(&mut engines, LAPTOP).remove(0);
     assert_eq!([&prompt["label"], &prompt["input"]["command"]], ["server", "ls"]);
     assert!(listed(&mut engines, TABLET).is_empty());
-    let unseen =
-        engines.call(LAPTOP, CONN, "approval.answer", json!({"id": prompt["id"], "allow": true}));
+    let unseen = engines.call_as_script(
+        LAPTOP,
+        "approval.answer",
+        json!({"id": prompt["id"], "allow": true}),
+    );
     assert_eq!(unseen.unwrap_err(), "forbidden");
 
     answer(&mut engines, &prompt, true).unwrap();
@@ -212,7 +215,7 @@ fn only_the_person_lists_a_device_and_only_one_of_their_own() {
         assert_eq!(set(&mut engines, device, true).unwrap_err(), "not_found");
     }
     let tablet = json!({"device": engines.machine(TABLET), "listed": true});
-    assert_eq!(engines.call(SERVER, CONN, "approver.set", tablet).unwrap_err(), "forbidden");
+    assert_eq!(engines.call_as_script(SERVER, "approver.set", tablet).unwrap_err(), "forbidden");
 
     engines
         .call(SERVER, PERSON, "team.remove", json!({"machine": engines.machine(LAPTOP)}))

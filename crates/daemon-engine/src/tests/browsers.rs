@@ -2,8 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::approvals::{PERSON, SHELL};
-use super::fixture::{CONN, DaemonEngineFixture};
+use super::approvals::PERSON;
+use super::fixture::DaemonEngineFixture;
 use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
 
 const PAGE: u64 = 9_000;
@@ -11,7 +11,7 @@ const DAY_MS: u64 = 86_400_000;
 
 fn serving(mut engines: DaemonEngineFixture) -> DaemonEngineFixture {
     engines.admin(0);
-    let person = ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() };
+    let person = ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() };
     let page = ClientProcessAncestry {
         service: Some(SupervisedService::Page),
         ..ClientProcessAncestry::default()
@@ -58,7 +58,7 @@ fn a_code_is_good_for_two_minutes_one_use_and_five_tries() {
 #[test]
 fn only_the_person_makes_a_code_and_only_the_server_uses_one() {
     let mut engines = serving(DaemonEngineFixture::homeless());
-    assert_eq!(engines.call(0, CONN, "web.pair", json!({})).unwrap_err(), "forbidden");
+    assert_eq!(engines.call_as_script(0, "web.pair", json!({})).unwrap_err(), "forbidden");
     let token = pair(&mut engines);
     for (method, params) in [
         ("web.redeem", json!({"code": code(&mut engines), "name": "x"})),

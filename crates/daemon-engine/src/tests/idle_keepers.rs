@@ -56,11 +56,8 @@ fn only_the_persons_message_starts_one_new_run_with_the_old_rights() {
     let (mut engines, lead) = devices();
     finished(&mut engines, &lead, "w");
     let first = show(&mut engines, &lead, "w").unwrap();
-    let posing = engines.session(0, "posing", json!({"agent": "cli"}));
     let remote_agent = engines.session(1, "far", json!({}));
-    for other in
-        [lead.clone(), posing, remote_agent, person(&mut engines, 2), person(&mut engines, 3)]
-    {
+    for other in [lead.clone(), remote_agent, person(&mut engines, 2), person(&mut engines, 3)] {
         let _ = write(&mut engines, &other, "w");
         assert_eq!(rest(&mut engines, &lead, "w"), Ok(json!({})), "{}", other.key);
     }

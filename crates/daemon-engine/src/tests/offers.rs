@@ -4,7 +4,7 @@ mod allowed;
 
 use serde_json::{Value, json};
 
-use super::approvals::{PERSON, SHELL};
+use super::approvals::PERSON;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::workers::end;
 use crate::turn::input::{ClientProcessAncestry, SocketTier, SupervisedService};
@@ -66,7 +66,7 @@ fn devices(agents: bool) -> (DaemonEngineFixture, TestSessionHandle) {
     open(
         &mut engines,
         PERSON,
-        ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+        ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() },
     );
     set(&mut engines, &[LAPTOP, BOB], agents).unwrap();
     let offer = serve(&mut engines);
@@ -324,7 +324,7 @@ fn a_replaced_offer_has_its_new_key_and_list_and_keeps_its_tasks() {
 fn only_the_person_makes_an_offer_and_no_agent_poses_as_a_terminal() {
     let (mut engines, _) = devices(false);
     let params = json!({"offerKey": KEY, "name": "x", "devices": [engines.machine(TABLET)], "agents": true, "max": 1});
-    assert_eq!(engines.call(SERVER, CONN, "offer.set", params).unwrap_err(), "forbidden");
+    assert_eq!(engines.call_as_script(SERVER, "offer.set", params).unwrap_err(), "forbidden");
     let lineage = ClientProcessAncestry::default();
     engines.open_client(LAPTOP, SERVICE, SocketTier::Agent, lineage);
     for kind in ["cli", "offer"] {
@@ -402,7 +402,7 @@ fn an_offer_that_the_file_lacks_is_named_and_its_tasks_are_refused() {
         open(
             &mut engines,
             PERSON,
-            ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() },
+            ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() },
         );
         let key = "n".repeat(32);
         let devices = [engines.machine(LAPTOP)];

@@ -15,6 +15,7 @@ fn below(pid: u32, ancestors: &[ProcessId]) -> ClientProcessAncestry {
         process: Some(ProcessId { pid, start: 3 }),
         host: ancestors.first().copied(),
         ancestors: ancestors.to_vec(),
+        shows_person: true,
         ..ClientProcessAncestry::default()
     }
 }

@@ -125,7 +125,7 @@ fn home_without_keys_cannot_create_join_send_or_decrypt() {
         [DaemonInput::IpcOpened {
             conn,
             tier: SocketTier::Admin,
-            lineage: crate::ClientProcessAncestry::default(),
+            lineage: crate::ClientProcessAncestry { shows_person: true, ..Default::default() },
         }],
     ));
 

@@ -228,7 +228,7 @@ fn a_window_of_8e39a492_counts_as_an_agent_before_it_registers_again() {
 fn held_messages_of_8e39a492_are_sent_once_they_are_allowed() {
     let old = ReleasedDataFixture::of("8e39a492/held");
     let mut engines = old.start();
-    let terminal = ClientProcessAncestry { has_terminal: true, ..Default::default() };
+    let terminal = ClientProcessAncestry { shows_person: true, ..Default::default() };
     engines.open_client(0, CONN, SocketTier::Admin, terminal);
 
     for mut request in old.json("answers.jsonl")["result"]["requests"].as_array().unwrap().clone() {

@@ -5,7 +5,7 @@ use messaging_core::roster::{Member, Op, Role};
 use messaging_core::testing::SeededRandom;
 use serde_json::{Value, json};
 
-use super::approvals::{PERSON, SHELL};
+use super::approvals::PERSON;
 use super::faults::for_each_fault;
 use super::fixture::{CONN, DaemonEngineFixture, TestSessionHandle};
 use super::roster::entry;
@@ -28,7 +28,7 @@ struct ShareFixture {
 }
 
 fn open_terminal(engines: &mut DaemonEngineFixture) {
-    let ancestry = ClientProcessAncestry { host: Some(SHELL), ..ClientProcessAncestry::default() };
+    let ancestry = ClientProcessAncestry { shows_person: true, ..ClientProcessAncestry::default() };
     engines.open_client(BOB, PERSON, SocketTier::Admin, ancestry);
 }
 
@@ -343,7 +343,7 @@ fn only_the_person_shares_and_no_agent_takes_a_shares_place() {
         ("session.register", json!({"key": "k".repeat(32), "agent": "share"})),
     ] {
         assert_eq!(
-            team.engines.call(BOB, CONN, method, params),
+            team.engines.call_as_script(BOB, method, params),
             Err("forbidden".to_owned()),
             "{method}"
         );

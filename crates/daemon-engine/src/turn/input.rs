@@ -65,6 +65,8 @@ pub struct ClientProcessAncestry {
     pub shares_hosts_session: bool,
     /// Whether `host` is a window of the person's that has started the client itself, and not through its agent's shell.
     pub is_started_by_window: bool,
+    /// Whether the client has evidence of the person. It counts only if no agent has started the client.
+    pub shows_person: bool,
     /// Whether the client is a command that a person typed in a terminal.
     pub is_typed: bool,
     /// Whether the client was found to read from a terminal.

@@ -56,6 +56,8 @@ reasons! {
     NeedsPersonId "needs_person_id" super::BY_ID;
     /// The caller runs in an agent's shell.
     AgentsShell "agents_shell" super::AGENTS_SHELL;
+    /// Nothing shows that the person runs the caller. A model would follow a hint, so the message has none.
+    NeedsPerson "needs_person" "only the person can do this, and nothing shows that they started this program";
     /// The caller is not a team admin.
     AdminsOnly "admins_only" super::ADMINS_ONLY;
     /// The team would have no admin left.

@@ -313,6 +313,17 @@ pub struct CheckCaller {
 
 impl Params for CheckCaller {}
 
+/// Evidence of the person that the daemon cannot see by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmCaller {
+    /// Whether the person has answered a question on the client's terminal, so that what they type there is their own.
+    pub answered: bool,
+}
+
+impl Params for ConfirmCaller {}
+
 /// A process of this device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]

@@ -411,6 +411,8 @@ macro_rules! for_each_method {
                 $crate::methods::folders::RemoveFolder => $crate::shapes::Done, folders::remove, "ours, §11";
             DeviceConfirm "device.confirm" [Human] Local Free Grant Any Device
                 $crate::methods::device::ConfirmDevice => $crate::shapes::Done, device::confirm, "ours, §4";
+            CallerConfirm "caller.confirm" [Human] Local Free Grant Any Anyone
+                $crate::methods::session::ConfirmCaller => $crate::shapes::Done, session::confirm_caller, "ours, §8.2";
         }
     };
 }

@@ -46,7 +46,7 @@ impl Method {
             Self::SessionUnregister | Self::DeviceStatus | Self::DeviceBind | Self::ContactsList
             | Self::InboxAck | Self::EventsSubscribe | Self::DaemonStatus | Self::DaemonHealth
             | Self::SentList | Self::OutboxStatus | Self::ContactsFind | Self::FileRoute | Self::FileAwait
-            | Self::CallerCheck | Self::NewsAck | Self::NewsSettle | Self::NewsWait
+            | Self::CallerCheck | Self::CallerConfirm | Self::NewsAck | Self::NewsSettle | Self::NewsWait
             | Self::NewsDismiss | Self::WorkerStart | Self::WorkerWatch | Self::WorkerRetire
             | Self::WorkerAwaitNews | Self::ScopeList | Self::ScopeAllow | Self::MsgCheck
             | Self::CollisionConfirm | Self::GroupChange | Self::GroupList

@@ -54,6 +54,8 @@ pub enum HoldCause {
     AfterDenial,
     /// It is the draft of an answer.
     Draft,
+    /// A program wrote it in the person's name, to somebody for whom they have given no standing yes.
+    Script,
 }
 
 impl HoldCause {
@@ -71,6 +73,9 @@ impl HoldCause {
             }
             Self::Unseen => "Your agent wrote this, and it leaves only after you have seen it.",
             Self::AfterDenial => "Your agent wrote this after you denied a recipient's request.",
+            Self::Script => {
+                "A script or an agent's job wrote this in your name, and it leaves only after you have seen it."
+            }
             Self::Draft => {
                 "A model drafted this answer, and it leaves only after you have seen it."
             }
@@ -93,7 +98,10 @@ impl HoldReasons {
     /// Whether an agent of the person's or a draft's model wrote it, so that the person can edit it.
     #[must_use]
     pub const fn is_held_message(&self) -> bool {
-        matches!(self.cause, Some(HoldCause::Unseen | HoldCause::AfterDenial | HoldCause::Draft))
+        matches!(
+            self.cause,
+            Some(HoldCause::Unseen | HoldCause::AfterDenial | HoldCause::Draft | HoldCause::Script)
+        )
     }
 
     /// Returns the judge's reason with the passages that it proposes to remove, shortened if that is long.

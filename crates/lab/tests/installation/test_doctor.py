@@ -46,6 +46,8 @@ def test_an_old_claude_code_is_refused_and_keeps_the_persons_rules(lab):
     assert not reads_secret()
 
     pretend(carol, "claude", "unknown")
+    assert "did not tell its version" in carol.run("init", "--yes").stdout and not reads_secret()
+    pretend(carol, "claude", f"{ClaudeCode.version} (Claude Code)")
     carol.cli("init", "--yes")
     assert reads_secret(), "the fault that the refusal prevents"
     pretend(carol, "claude", "2.1.100 (Claude Code)")

@@ -59,7 +59,7 @@ fn no_command_of_the_person_runs_from_an_agents_shell_however_it_is_started() {
         |who| commands(who).into_iter().map(|command| example(&bob, command)).collect::<Vec<_>>();
     let anybodys = examples("| Anybody |");
     let agents = [anybodys.clone(), examples("| You, and an agent")].concat();
-    let all = [agents.clone(), examples("| You and your scripts"), examples("| You; ")].concat();
+    let all = [agents.clone(), examples("| You and your scripts"), examples("| Only you")].concat();
     assert!(anybodys.len() > 5 && all.len() > agents.len() + 80);
     let link = fixture.path().join("link");
     std::os::unix::fs::symlink(bob.home(), &link).unwrap();

@@ -47,7 +47,11 @@ impl InitUserFixture {
 
     pub(crate) fn command(&self, name: &str, args: &[&str]) -> Command {
         let mut command = Command::new(self.path("bin").join(name));
-        command.env_clear().args(args).current_dir(self.0.path());
+        command
+            .env_clear()
+            .envs(messaging_testkit::programs::TestChildProcess::persons_variables())
+            .args(args)
+            .current_dir(self.0.path());
         command.env("HOME", self.0.path()).env("PATH", self.path("bin")).env("USER", "Ada.L");
         command
     }
@@ -467,4 +471,40 @@ fn setup_add_keeps_the_recorded_options_of_a_project_whose_files_were_deleted() 
 
     user.json(&["setup", "codex", "--project=app", "--add", "--yes"]);
     assert_eq!(user.read("app/.codex/config.toml"), original);
+}
+
+#[test]
+fn harness_that_tells_no_version_keeps_its_settings_and_is_named_until_it_is_set_up() {
+    let user = InitUserFixture::new();
+    let rules = r#"{"permissions": {"deny": ["Read(./secrets/**)"]}}"#;
+    user.write(".claude/settings.json", rules);
+    let install = |script: &str| {
+        let mut shell = Command::new("sh");
+        let write = r#"printf '#!/bin/sh\n%s\n' "$1" > "$0"; chmod 755 "$0""#;
+        assert!(
+            shell
+                .args(["-c", write])
+                .arg(user.path("bin/claude"))
+                .arg(script)
+                .status()
+                .unwrap()
+                .success()
+        );
+    };
+
+    for script in ["exit 1", "echo unknown"] {
+        install(script);
+        for command in [&["init", "--yes"][..], &["setup", "claude-code", "--yes"]] {
+            let ran = user.run(command);
+            assert!(format!("{ran:?}").contains("did not tell its version"), "{ran:?}");
+            assert_eq!(user.read(".claude/settings.json"), rules);
+        }
+    }
+    assert!(user.run(&["status"]).stdout.contains("Claude Code; run `messaging init`"));
+    assert!(user.run(&["doctor"]).stdout.contains("not_set_up: Claude Code is installed"));
+
+    install("echo 2.1.358");
+    user.json(&["init", "--yes"]);
+    assert_eq!(user.json(&["status"])["notSetUp"], Value::Null);
+    assert!(!user.run(&["doctor"]).stdout.contains("not_set_up"));
 }

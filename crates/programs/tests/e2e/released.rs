@@ -93,7 +93,11 @@ impl RestoredHomeFixture {
     #[track_caller]
     fn sh(&self, script: &str) -> String {
         let mut sh = Command::new("sh");
-        sh.args(["-ec", script]).current_dir(&self.path).env_clear().env("HOME", &self.path);
+        sh.args(["-ec", script])
+            .current_dir(&self.path)
+            .env_clear()
+            .envs(messaging_testkit::programs::TestChildProcess::persons_variables())
+            .env("HOME", &self.path);
         sh.env("PATH", std::env::var_os("PATH").unwrap());
 
         let ran = run(sh, b"");

@@ -10,7 +10,7 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin, Command, Stdio};
 
-use messaging_testkit::programs::CommandOutput;
+use messaging_testkit::programs::{CommandOutput, TestChildProcess};
 use serde_json::{Value, json};
 
 use crate::agents::{TestMcpAgent, program};
@@ -50,6 +50,8 @@ impl MockHarness {
         let path = std::env::var("PATH").unwrap_or_default();
         let mut child = Command::new(own)
             .current_dir(&folder)
+            .env_clear()
+            .envs([TestChildProcess::runner_variable()])
             .env("PATH", format!("{}:{path}", folder.display()))
             .env("MESSAGING_HOME", machine.home())
             .env("HOME", machine.home())
@@ -257,19 +259,17 @@ fn daemon_detects_an_agents_shell_inside_a_pid_namespace() {
 
 #[test]
 fn orphaned_process_needs_messaging_as_person_for_person_commands() {
-    let (fixture, _alice, bob) = E2eFixture::alice_and_bob();
-    let (mut harness, mut worker) = MockHarness::start(&fixture, &bob, "worker");
+    let (fixture, alice) = E2eFixture::alice_alone();
+    let (mut harness, mut worker) = MockHarness::start(&fixture, &alice, "worker");
     worker.call("contacts", json!({}));
-    let words = "messaging --json team invite carol";
-    let alone = harness.background(words);
-    assert_eq!(alone.status, 5, "{alone:?}");
-    assert!(alone.stderr.contains("MESSAGING_AS_PERSON=1"), "{alone:?}");
-    assert_eq!(harness.background(&format!("{words} --yes")).status, 5);
-    let said = harness.background(&format!("MESSAGING_AS_PERSON=1 {words} --yes"));
-    // The request reached the daemon, which refuses it because Bob is not an admin.
-    let error: Value = serde_json::from_str(&said.stderr).unwrap();
-    assert_eq!(error["error"]["code"], "forbidden", "{said:?}");
-    assert!(!said.stderr.contains("terminal"), "{said:?}");
+    for words in ["messaging team invite carol --yes", "messaging config set log.level debug --yes"]
+    {
+        let alone = harness.background(words);
+        refused(&alone);
+        assert!(!alone.stderr.contains("MESSAGING_AS_PERSON"), "{alone:?}");
+        let said = harness.background(&format!("MESSAGING_AS_PERSON=1 {words}"));
+        assert_eq!(said.status, 0, "{said:?}");
+    }
 }
 
 #[test]

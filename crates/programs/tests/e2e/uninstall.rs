@@ -55,7 +55,7 @@ fn entries(folder: &Path) -> BTreeSet<PathBuf> {
 /// Returns a user who has a stand-in for Claude Code.
 fn user() -> InitUserFixture {
     let user = InitUserFixture::new();
-    user.write("bin/claude", "#!/bin/sh\n");
+    user.write("bin/claude", "#!/bin/sh\necho 2.1.358\n");
     fs::set_permissions(user.path("bin/claude"), fs::Permissions::from_mode(0o755)).unwrap();
     user
 }

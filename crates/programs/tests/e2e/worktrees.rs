@@ -44,7 +44,9 @@ impl WorktreeE2eFixture {
         command
             .env("SHOP", &self.folder)
             .env("TREES", self.folder.with_extension("messaging-worktrees"));
-        command.env("PATH", std::env::var_os("PATH").unwrap());
+        command
+            .env("PATH", std::env::var_os("PATH").unwrap())
+            .envs(messaging_testkit::programs::TestChildProcess::persons_variables());
         command
     }
 

@@ -9,7 +9,7 @@ use messaging_core::code::Code;
 use messaging_ipc::error::Refusal;
 
 use crate::run::{clean, messaging, ran};
-use crate::terminal::{calls, typed};
+use crate::terminal::typed;
 
 /// Runs `messaging` with an empty `/proc`.
 fn without_proc(home: &std::path::Path, args: &[&str]) -> Command {
@@ -30,18 +30,15 @@ fn without_a_process_table_a_terminal_does_not_make_a_person() {
         let _ = writeln!(std::io::stderr(), "skipped: this user may not create a mount namespace");
         return;
     }
-    for act in [&["identity", "rotate-enc"][..], &["inbox"], &["identity", "migrate", "--to=file"]]
-    {
-        for (yes, as_person) in [(false, false), (true, false), (false, true), (true, true)] {
-            let mut command = command(act);
-            command.args(yes.then_some("--yes"));
-            command.envs(as_person.then_some(("MESSAGING_AS_PERSON", "1")));
-            let (screen, status) = typed(command, "", "");
-            let refused = screen.contains("process table cannot be read") && status == Some(5);
-            assert_eq!(refused, !(yes && as_person), "{act:?}: {screen}");
-        }
+    let migrate = ["identity", "migrate", "--to=file", "--yes"];
+    let mut unproven = command(&migrate);
+    unproven.env_remove("MESSAGING_AS_PERSON");
+    let mut agents = command(&migrate);
+    agents.env("CODEX_THREAD_ID", "1");
+    for (screen, status) in [typed(unproven, "[y/N]", "\n"), typed(agents, "", "")] {
+        assert!(screen.contains("Only the person can") && status == Some(5), "{screen}");
     }
-    assert_eq!((calls(&daemon, "identity.rotateEnc"), calls(&daemon, "session.register")), (1, 1));
+    assert!(!typed(command(&migrate), "", "").0.contains("Only the person can"));
 
     let home = messaging_client::testing::private_home();
     let doctor = ran(&mut without_proc(home.path(), &["doctor"]));

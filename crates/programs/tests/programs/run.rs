@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use messaging_client::testing::{FakeDaemon, private_home};
-use messaging_testkit::programs::CommandOutput;
+use messaging_testkit::programs::{CommandOutput, TestChildProcess};
 use serde_json::Value;
 
 /// The executable `messaging`.
@@ -15,9 +15,10 @@ pub(crate) fn messaging() -> PathBuf {
 /// Builds a command that inherits no settings from the user running the tests.
 pub(crate) fn clean(program: &Path) -> Command {
     let mut command = Command::new(program);
-    command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-    // Without HOME, `doctor` would find the harness settings of the real user.
+    // Otherwise `doctor` would find the harnesses of the real user, and their settings.
+    command.env_clear().env("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
     command.env("HOME", "/nonexistent").stdin(Stdio::null());
+    command.envs(TestChildProcess::persons_variables());
     command
 }
 

@@ -10,6 +10,8 @@ struct MockProcessChain {
     entries: Vec<ProcessTableEntry>,
     /// Standard input and working folder, by position.
     files: Vec<(&'static str, &'static str)>,
+    /// Command lines, by position.
+    lines: Vec<Vec<OsString>>,
 }
 
 impl MockProcessChain {
@@ -25,7 +27,11 @@ impl MockProcessChain {
             name: (*name).to_owned(),
             is_zombie: false,
         };
-        Self { entries: names.iter().zip(1..).map(entry).collect(), files: Vec::new() }
+        Self {
+            entries: names.iter().zip(1..).map(entry).collect(),
+            files: Vec::new(),
+            lines: Vec::new(),
+        }
     }
 
     fn family(&self) -> ProcessAncestry {
@@ -54,8 +60,8 @@ impl ProcessTable for MockProcessChain {
         None
     }
 
-    fn arguments(&self, _: u32) -> Vec<OsString> {
-        Vec::new()
+    fn arguments(&self, pid: u32) -> Vec<OsString> {
+        self.lines.get(pid as usize - 1).cloned().unwrap_or_default()
     }
 
     fn environment(&self, _: u32) -> Vec<OsString> {
@@ -112,7 +118,55 @@ fn only_a_command_that_reads_a_known_terminal_through_shells_is_typed() {
     ] {
         let mut table = MockProcessChain::of(names);
         table.files = vec![(input, "/"); names.len()];
-        assert_eq!(table.family().is_user_launched_in(&table), is_typed, "{names:?} {input}");
+        assert_eq!(table.family().reads_known_terminal_in(&table), is_typed, "{names:?} {input}");
+    }
+}
+
+fn words(line: &str) -> Vec<OsString> {
+    line.split(' ').map(OsString::from).collect()
+}
+
+#[test]
+fn only_an_interactive_shell_in_a_known_terminal_starts_an_interactive_job() {
+    for (parents, is_interactive) in [
+        (&["xterm", "bash"][..], true),
+        (&["login", "-zsh"], true),
+        (&["tmux", "sh -c bash", "bash --norc -i", "timeout 5", "time"], true),
+        (&["code", "bash --init-file /code/prompt.sh"], true),
+        (&["tmux"], false),
+        (&["tmux", "env A=1"], false),
+        (&["tmux", "bash -c messaging"], false),
+        (&["tmux", "bash -ic messaging"], false),
+        (&["tmux", "fish --command=messaging"], false),
+        (&["xterm", "bash", "sh test.sh"], false),
+        (&["xterm", "bash", "make"], false),
+        (&["xterm", "bash", "git commit"], false),
+        (&["xterm", "bash", "node", "bash"], false),
+        (&["containerd-shim", "bash"], false),
+        (&["bash"], false),
+    ] {
+        let lines = [&["systemd"], parents, &["messaging"]].concat();
+        let names: Vec<_> = lines.iter().filter_map(|line| line.split(' ').next()).collect();
+        let mut table = MockProcessChain::of(&names);
+        table.lines = lines.iter().map(|line| words(line)).collect();
+        // The command itself is at the end of a pipeline.
+        table.files = vec![("/dev/pts/3", "/"); names.len() - 1];
+        assert_eq!(table.family().is_interactive_job_in(&table), is_interactive, "{parents:?}");
+
+        table.files.clear();
+        assert!(!table.family().is_interactive_job_in(&table), "a piped script: {parents:?}");
+    }
+}
+
+#[test]
+fn command_names_include_only_an_interpreters_script() {
+    for (line, names) in [
+        ("/opt/bin/claude --bare hello", &["claude"][..]),
+        ("node --max-old-space-size=8 /usr/bin/gemini hello", &["node", "gemini"]),
+        ("bun /lib/codex.js", &["bun", "codex"]),
+        ("vim claude.md", &["vim"]),
+    ] {
+        assert_eq!(command_names(&words(line)), names);
     }
 }
 

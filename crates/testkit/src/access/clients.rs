@@ -109,7 +109,7 @@ impl AccessSim {
         let host = is_typed.then_some(ProcessId { pid: 2, start: 1 });
         let lineage = ClientProcessAncestry {
             // The stories are about held messages, so these sessions are the persons' own programs.
-            has_terminal: is_typed || tier == SocketTier::Agent,
+            shows_person: is_typed || tier == SocketTier::Agent,
             is_typed,
             host,
             service,

@@ -32,10 +32,19 @@ pub struct AdminCallError {
 }
 
 impl BlockingAdminClient {
-    /// Connects to a home's daemon and reads its hello. Returns `None` if no daemon responds.
+    /// Connects to a home's daemon as the person. Returns `None` if no daemon responds.
     ///
     /// Errors: the first line is not a hello.
     pub fn connect(home: &Path) -> Result<Option<Self>, TestRunError> {
+        let Some(mut ipc) = Self::connect_as_script(home)? else { return Ok(None) };
+        // A daemon with a supervising host refuses this, and does not need it.
+        Ok(ipc.call("caller.confirm", &json!({"answered": false})).is_ok().then_some(ipc))
+    }
+
+    /// Connects to a home's daemon and reads its hello. Returns `None` if no daemon responds.
+    ///
+    /// Errors: the first line is not a hello.
+    pub fn connect_as_script(home: &Path) -> Result<Option<Self>, TestRunError> {
         let Ok(socket) = UnixStream::connect(home.join("run/admin.sock")) else { return Ok(None) };
         let mut ipc = Self { socket, read: Vec::new(), calls: 0, events: VecDeque::new() };
         match ipc.line(WAIT_TIMEOUT) {

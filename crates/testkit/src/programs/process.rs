@@ -32,8 +32,20 @@ impl TestChildProcess {
                 command.env_remove(&variable);
             }
         }
-        command.arg0(program).stdin(Stdio::null());
+        command.arg0(program).stdin(Stdio::null()).envs(Self::persons_variables());
         command
+    }
+
+    /// Returns the variables with which a command counts as the person's, also if an agent runs the tests.
+    #[must_use]
+    pub fn persons_variables() -> [(&'static str, String); 2] {
+        [(AS_PERSON, "1".to_owned()), Self::runner_variable()]
+    }
+
+    /// Returns the variable with which a program disregards who runs the tests.
+    #[must_use]
+    pub fn runner_variable() -> (&'static str, String) {
+        (RUNNER, std::process::id().to_string())
     }
 
     /// Starts a program with its wall clock `ahead_ms` ahead of the system's. Works only in debug
@@ -61,6 +73,7 @@ impl TestChildProcess {
         variables: &[(&'static str, String)],
     ) -> Result<Self, TestRunError> {
         let mut child = Self::command(executable, program)
+            .env_remove(AS_PERSON)
             .args(arguments)
             .envs(variables.iter().map(|(name, value)| (name, value)))
             .env(AHEAD, ahead_ms.to_string())
@@ -188,3 +201,9 @@ const AHEAD: &str = "MESSAGING_DEBUG_AHEAD_MS";
 
 /// The environment variable that holds a PID. The program exits when that process does.
 const FOLLOW: &str = "MESSAGING_FOLLOW";
+
+/// The environment variable with which a script acts for the person.
+const AS_PERSON: &str = "MESSAGING_AS_PERSON";
+
+/// The environment variable that holds the PID of the test.
+const RUNNER: &str = "MESSAGING_RUNNER_PID";

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use messaging_ipc::methods::{Class, Method};
 
 /// Reasons, each with the methods that it excuses.
-const EXCUSED: [(&str, &str); 10] = [
+const EXCUSED: [(&str, &str); 11] = [
     (
         "It only reads, although its class does not say so.",
         "contacts.list contacts.find search daemon.status daemon.health sent.list outbox.status file.route
@@ -48,6 +48,7 @@ const EXCUSED: [(&str, &str); 10] = [
         "web.remove approver.set",
     ),
     ("It needs agents in folders, which only the engine's own tests have.", "folders.add folders.remove"),
+    ("It says who a client is, which each simulated client shows from its start.", "caller.confirm"),
     ("It gives a task to a worker, which only the engine's own tests have.", "offer.copy"),
 ];
 

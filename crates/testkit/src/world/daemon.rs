@@ -84,7 +84,7 @@ impl SimDaemon {
 impl SimWorld {
     /// Connects a client to a daemon's socket. Returns `None` if the daemon is down.
     pub fn connect(&mut self, machine: usize, tier: SocketTier) -> Option<SimClientId> {
-        let lineage = ClientProcessAncestry { has_terminal: true, ..Default::default() };
+        let lineage = ClientProcessAncestry { shows_person: true, ..Default::default() };
         self.connect_as(machine, tier, lineage)
     }
 

@@ -26,7 +26,6 @@ use crate::people::chats::{self, ChatMessageDraft};
 use crate::people::notices;
 use crate::store::held_sends::HeldCall;
 use crate::store::lines::ChatTable;
-use crate::store::rooms::RoomKey;
 use crate::store::suggestions;
 use crate::turn::ctx::{CallError, CallResult, TurnContext};
 
@@ -99,10 +98,7 @@ pub(super) fn send(
         return Ok(HandlerResponse::Now(super::refresh_if_held(cx, first)?));
     }
 
-    let readers = match &room_key {
-        RoomKey::Dm(person) => Readers::Person(person),
-        RoomKey::Channel(id) => Readers::Channel(id),
-    };
+    let readers = Readers::of_room(&room_key);
     if let Some(cause) = held::reason_to_hold(engine, cx, call, readers)? {
         let held_call = CallToHold {
             call: HeldCall::Send(Box::new(params.clone())),

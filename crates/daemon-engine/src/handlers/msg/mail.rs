@@ -147,8 +147,9 @@ impl<'a> MailCall<'a> {
             call.refuse_secrets(cx)?;
         }
 
-        let typed_in =
-            if session.is_cli() { engine.ipc.person_input_source(call.conn()) } else { None };
+        // The person who releases a script's message has not typed it.
+        let is_persons = session.is_cli() && call.released.is_none();
+        let typed_in = if is_persons { engine.ipc.person_input_source(call.conn()) } else { None };
         Ok(Self { call, session, address, params, relation, answered, typed_in })
     }
 

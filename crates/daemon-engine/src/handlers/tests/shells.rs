@@ -20,6 +20,7 @@ fn connect(
     let lineage = ClientProcessAncestry {
         host: ancestors.first().copied(),
         ancestors: ancestors.to_vec(),
+        shows_person: true,
         ..ClientProcessAncestry::default()
     };
     engines.open_client(0, conn, tier, lineage);

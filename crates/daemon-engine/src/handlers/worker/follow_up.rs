@@ -47,7 +47,7 @@ pub(in crate::handlers) fn continue_for_message(
     let own_device = engine.active_member()?.me;
     let is_local_recipient = to.person == own_device.person
         && to.label.as_ref().is_none_or(|label| *label == own_device.label);
-    let is_person = sender.is_cli() && engine.ipc.is_positively_person(call.conn());
+    let is_person = sender.is_cli() && !engine.ipc.is_in_agents_shell(call.conn());
     if !is_local_recipient
         || !is_person
         || params.task_id.is_some()

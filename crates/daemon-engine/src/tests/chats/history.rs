@@ -210,7 +210,7 @@ fn only_the_person_links_a_device_or_reads_copies() {
     engines.open_client(LAPTOP, 502, SocketTier::Admin, shell);
 
     for (conn, other, code) in [
-        (CONN, TABLET, "forbidden"),
+        (engines.open_script(LAPTOP), TABLET, "forbidden"),
         (501, TABLET, "forbidden"),
         (502, TABLET, "forbidden"),
         (PERSON, BOB, "not_found"),

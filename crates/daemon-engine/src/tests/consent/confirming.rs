@@ -164,7 +164,7 @@ fn an_unconfirmed_device_posts_as_a_colleague_and_is_neither_linked_nor_an_appro
 fn only_the_person_confirms_a_device() {
     let (mut fixture, _) = ConsentFixture::with_new_device();
     fixture.open_window();
-    for conn in [CONN, super::window::SERVER, super::window::COMMAND] {
+    for conn in [fixture.engines.open_script(DESK), super::window::SERVER, super::window::COMMAND] {
         assert_eq!(fixture.confirm_new(DESK, conn).unwrap_err(), "forbidden");
     }
     assert_eq!(fixture.waiting_labels(DESK), ["new"]);

@@ -3,10 +3,11 @@
 
 mod confirming;
 mod drafts;
-mod folders;
 mod edits;
+mod folders;
 mod permissions;
 mod requests;
+mod scripts;
 mod tasks;
 
 use messaging_core::limits::{HELD_PER_SENDER, TTL_MS};
@@ -151,15 +152,24 @@ fn the_person_is_shown_an_id_that_the_agent_chose_even_if_it_looks_generated() {
 #[test]
 fn agents_are_held_and_the_persons_own_programs_are_not() {
     let shell = Some(ProcessId { pid: 30, start: 3 });
-    let script = || ClientProcessAncestry { host: shell, ..Default::default() };
-    let below_window = ClientProcessAncestry {
-        ancestors: vec![ProcessId { pid: 70, start: 1 }],
-        ..Default::default()
-    };
+    let unproven =
+        || ClientProcessAncestry { host: shell, has_terminal: true, ..Default::default() };
+    let script = || ClientProcessAncestry { shows_person: true, ..unproven() };
+    let below_window =
+        ClientProcessAncestry { ancestors: vec![ProcessId { pid: 70, start: 1 }], ..script() };
     let marked = ClientProcessAncestry { shows_agent: true, ..script() };
     let cases = [
         ("a script", SocketTier::Admin, script(), json!({}), false),
         ("a script on the agent socket", SocketTier::Agent, script(), json!({}), false),
+        ("no evidence", SocketTier::Admin, unproven(), json!({}), true),
+        ("no evidence on the agent socket", SocketTier::Agent, unproven(), json!({}), true),
+        (
+            "a mailbox without evidence",
+            SocketTier::Admin,
+            unproven(),
+            json!({"agent": "cli"}),
+            true,
+        ),
         ("a server", SocketTier::Agent, script(), json!({"model": "window"}), true),
         ("a hook", SocketTier::Agent, script(), json!({"hooks": true}), true),
         ("an endpoint", SocketTier::Admin, script(), json!({"proxied": {}}), true),
@@ -223,7 +233,7 @@ fn mail_to_the_persons_own_agents_is_not_held() {
 fn only_the_person_releases_a_held_message() {
     let mut fixture = ConsentFixture::holding();
     let id = fixture.agent_sends(json!({}))["envelopeId"].take();
-    for conn in [SERVER, COMMAND, CONN] {
+    for conn in [SERVER, COMMAND, fixture.engines.open_script(1)] {
         let answer = json!({"id": id, "answer": "once"});
         assert!(fixture.engines.call(1, conn, "request.answer", answer).is_err(), "{conn}");
     }

@@ -32,7 +32,7 @@ pub fn run(args: Vec<OsString>, main: impl FnOnce(Vec<OsString>) -> ExitCode + S
 
 /// Returns a command that runs our multi-call executable under another name.
 #[must_use]
-pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
+pub(crate) fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(executable);
     command.arg0(name);
     command
@@ -42,7 +42,7 @@ pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
 /// replaced its file.
 ///
 /// Errors: the path of this program cannot be determined.
-pub fn this_program() -> io::Result<Command> {
+pub(crate) fn this_program() -> io::Result<Command> {
     let path = std::env::current_exe()?;
     let path = if path.exists() { &path } else { Path::new("/proc/self/exe") };
     Ok(named(path, std::env::args_os().next().unwrap_or_default()))
@@ -50,7 +50,7 @@ pub fn this_program() -> io::Result<Command> {
 
 /// Returns a command that runs a command line in the system's shell.
 #[must_use]
-pub fn shell(line: &OsStr) -> Command {
+pub(crate) fn shell(line: &OsStr) -> Command {
     let mut command = Command::new("/bin/sh");
     command.arg("-c").arg(line);
     command
@@ -58,7 +58,7 @@ pub fn shell(line: &OsStr) -> Command {
 
 /// Returns a command for a program that the user named.
 #[must_use]
-pub fn command(program: &OsStr) -> Command {
+pub(crate) fn command(program: &OsStr) -> Command {
     Command::new(program)
 }
 

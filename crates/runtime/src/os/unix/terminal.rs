@@ -1,6 +1,7 @@
 //! The terminal, through termios.
 //! Spec: §11
 
+use std::fs::File;
 use std::io::stdin;
 use std::os::fd::AsFd;
 
@@ -10,7 +11,7 @@ use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcgetwins
 use crate::table::{ProcessTable as _, SystemProcessTable};
 
 /// The file from which the controlling terminal is read.
-pub const KEYBOARD: &str = "/dev/tty";
+const KEYBOARD: &str = "/dev/tty";
 /// Whether pasted text can be distinguished from typed keys.
 pub const MARKS_PASTES: bool = true;
 
@@ -56,6 +57,20 @@ pub fn is_foreground_command() -> bool {
         && SystemProcessTable
             .entry(own.parent)
             .is_some_and(|parent| parent.group != own.group && parent.session == own.session)
+}
+
+/// Opens the terminal that this process can read from, also if its standard input is a pipe. A background job has
+/// none, because a read would stop it.
+#[must_use]
+pub fn open_keyboard() -> Option<File> {
+    let keyboard = if rustix::termios::isatty(stdin()) {
+        stdin().as_fd().try_clone_to_owned().ok()?.into()
+    } else {
+        File::open(KEYBOARD).ok()?
+    };
+    let is_background = rustix::termios::tcgetpgrp(&keyboard)
+        .is_ok_and(|foreground| foreground != rustix::process::getpgrp());
+    (!is_background).then_some(keyboard)
 }
 
 /// Drops the keys that were typed at a terminal and have not been read.

@@ -59,7 +59,7 @@ pub fn run(
 
 /// Returns a command that runs our multi-call executable under another name.
 #[must_use]
-pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
+pub(crate) fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(executable);
     command.arg(NAMED).arg(name);
     command
@@ -68,13 +68,13 @@ pub fn named(executable: &Path, name: impl AsRef<OsStr>) -> Command {
 /// Returns a command that runs this program's file again.
 ///
 /// Errors: the path of this program cannot be determined.
-pub fn this_program() -> io::Result<Command> {
+pub(crate) fn this_program() -> io::Result<Command> {
     std::env::current_exe().map(Command::new)
 }
 
 /// Returns a command that runs a command line in the system's shell.
 #[must_use]
-pub fn shell(line: &OsStr) -> Command {
+pub(crate) fn shell(line: &OsStr) -> Command {
     let mut command = Command::new("cmd.exe");
     command
         .args(["/d", "/s", "/c"])
@@ -85,7 +85,7 @@ pub fn shell(line: &OsStr) -> Command {
 /// Returns a command for a program that the user named, found as a shell would find it. npm's batch
 /// files are bypassed.
 #[must_use]
-pub fn command(program: &OsStr) -> Command {
+pub(crate) fn command(program: &OsStr) -> Command {
     let Some(file) = crate::program::find(program, Path::new(".")) else {
         return Command::new(program);
     };

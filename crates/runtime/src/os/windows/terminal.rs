@@ -7,11 +7,17 @@ use std::os::windows::io::AsHandle;
 use winapi_util::console::{mode, screen_buffer_info, set_mode};
 
 /// The file from which the console is read.
-pub const KEYBOARD: &str = "CONIN$";
+const KEYBOARD: &str = "CONIN$";
 /// Whether pasted text can be distinguished from typed keys. The console reports a paste as keys.
 pub const MARKS_PASTES: bool = false;
 const ENABLE_ECHO_INPUT: u32 = 0x4;
 const ENABLE_VIRTUAL_TERMINAL_PROCESSING: u32 = 0x4;
+
+/// Opens the console, also if standard input is a pipe.
+#[must_use]
+pub fn open_keyboard() -> Option<std::fs::File> {
+    std::fs::File::open(KEYBOARD).ok()
+}
 
 /// Returns the columns and rows of a console's window; `None` for a pipe.
 pub fn size(stream: &impl AsHandle) -> Option<(usize, usize)> {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::super::window::HOOK;
 use super::{COMMAND, ConsentFixture, SECRET, SERVER};
-use crate::tests::approvals::{PERSON, SHELL};
+use crate::tests::approvals::PERSON;
 use crate::turn::input::{ClientProcessAncestry, SocketTier};
 
 impl ConsentFixture {
@@ -39,7 +39,7 @@ fn a_lasting_yes_releases_only_a_draft_that_saw_nothing_but_commits() {
 #[test]
 fn a_draft_of_private_work_is_sent_only_from_a_terminal_and_the_window_never_gets_it() {
     let mut fixture = ConsentFixture::holding();
-    let script = ClientProcessAncestry { host: Some(SHELL), ..Default::default() };
+    let script = ClientProcessAncestry { shows_person: true, ..Default::default() };
     fixture.engines.open_client(1, PERSON, SocketTier::Admin, script);
     let question = fixture.alice_asks(json!({}));
     let draft = fixture.draft(&question, "private_work");

@@ -42,7 +42,7 @@ fn trust_is_a_lasting_yes_until_it_ends_and_the_right_to_ask_is_none() {
 fn a_send_grant_is_a_lasting_yes_and_no_right_to_ask() {
     let mut fixture = ConsentFixture::holding();
     let alice = json!({"person": "alice"});
-    for conn in [COMMAND, CONN] {
+    for conn in [COMMAND, fixture.engines.open_script(1)] {
         let params = json!({"subject": alice, "open": true});
         assert_eq!(
             fixture.engines.call(1, conn, "grant.send.set", params).unwrap_err(),

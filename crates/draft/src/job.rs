@@ -60,7 +60,7 @@ impl DraftJob {
         files::write_new(&folder.path().join(JOB_FILE), &job)?;
 
         let messaging = std::env::current_exe()?.with_file_name(program::file_name("messaging"));
-        let mut runner = tokio::process::Command::new(messaging)
+        let mut runner = tokio::process::Command::from(program::command(messaging.as_os_str()))
             .arg("--home")
             .arg(home)
             .args(["share", "draft"])

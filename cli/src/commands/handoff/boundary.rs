@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use messaging_core::code::Code;
-use messaging_harness::teams::{TeamTable, first_home, main_checkout_of};
+use messaging_harness::teams::{TeamTable, first_home, place_of};
 use messaging_runtime::files;
 
 use crate::context::CliContext;
@@ -44,7 +44,7 @@ pub(super) fn find_closed_folders(
     }
 
     // A worktree has the same folders as its main checkout.
-    let main = main_checkout_of(root);
+    let main = place_of(root).project;
     let relative = closed.iter().filter_map(|folder| {
         folder.strip_prefix(root).or_else(|_| folder.strip_prefix(&main)).ok()
     });

@@ -39,7 +39,7 @@ pub(super) struct RequestSelectionArgs {
 /// add --act, now or later. The colleague's next message will wait for your approval again.
 ///
 /// When you allow your agent's tool call, the whole call is shown first. Tool calls are allowed one at a time, so --all skips
-/// them. Outside a terminal, messaging must be able to see the parent processes, to check that no agent runs the command.
+/// them.
 ///
 /// Examples:
 ///   messaging request once 01JZ3V7H2Q4W8X9Y0Z1A2B3C4D

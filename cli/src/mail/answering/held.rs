@@ -13,6 +13,7 @@ use messaging_harness::unsent_answer::UnsentAnswer;
 use messaging_ipc::call;
 use messaging_ipc::methods::answer::AnswerText;
 use messaging_ipc::methods::consent::{Answer, AnswerRequest, Answered, RequestText};
+use messaging_ipc::methods::folders::HeldTeam;
 use messaging_ipc::shapes::{A2aObject, HeldAsk, HoldCause, Part};
 
 use super::input::{self, UNKNOWN_KEY};
@@ -21,6 +22,7 @@ use crate::error::CliError;
 use crate::handoff::preview::show_held;
 use crate::input::item::PendingRequestRef;
 use crate::mail::files;
+use crate::teams::folders;
 use crate::terminal::prompt;
 use crate::terminal::render::question::render_section;
 use crate::terminal::render::{CliOutput, safe_line};
@@ -89,6 +91,9 @@ impl HeldMessage {
         let heading = match summary.hold.cause {
             _ if self.content.task.is_some() => format!("The worker's result for {recipient}:"),
             Some(HoldCause::Draft) => format!("The draft for {recipient}:"),
+            Some(HoldCause::Script) => {
+                format!("A script, or a job of an agent, wrote to {recipient} in your name:")
+            }
             Some(HoldCause::AfterDenial) => format!(
                 "After you denied their request, your agent {} wrote to {recipient}:",
                 summary.agent
@@ -96,6 +101,23 @@ impl HeldMessage {
             _ => format!("Your agent {} wrote to {recipient}:", summary.agent),
         };
         input::show_outgoing_text(context, &heading, self.content.text.as_untrusted());
+    }
+
+    /// Asks which team is meant, if the agent's folder is in none, and says what sending adds to this one. Returns the report
+    /// if it is not to be sent here.
+    async fn settle_team(&self, context: &CliContext) -> Result<Option<CliOutput>, CliError> {
+        let team = &self.summary.hold.team;
+        if let Some(report) = folders::confirm_team(context, team).await? {
+            return Ok(Some(CliOutput {
+                text: context.screen.wrap(&report) + "\n",
+                ..CliOutput::declined()
+            }));
+        }
+        // The command has named its team already.
+        if let Some(note) = (HeldTeam { name: None, ..team.clone() }).describe() {
+            context.print_to_stderr(&format!("{}\n", note.one_line(usize::MAX)));
+        }
+        Ok(None)
     }
 
     /// Shows what the files of a handoff hold. Errors: they cannot be shown, so it must not be sent.
@@ -153,6 +175,9 @@ impl HeldMessage {
         self.show(context);
         if self.is_handoff() {
             self.show_handoff(context, false).await?;
+        }
+        if let Some(report) = self.settle_team(context).await? {
+            return Ok(HeldDecision::Later(report));
         }
         if edit.is_some() {
             context.print_to_stderr("An earlier edit of this message was not sent.\n");
@@ -244,7 +269,10 @@ impl HeldMessage {
             let why = "this message has an edit that was not sent, so choose between the two";
             return Err(CliError::new(Code::InvalidState, why).with_remedy(remedy));
         }
-        self.release(context, None).await
+        match self.settle_team(context).await? {
+            Some(report) => Ok(report),
+            None => self.release(context, None).await,
+        }
     }
 
     /// Sends it, or else only `edit`.

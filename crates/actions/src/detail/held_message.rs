@@ -21,8 +21,11 @@ pub fn held_message(request: &RequestView) -> Option<&HeldAsk> {
     }
 }
 
-/// Says how an agent without a window can write unseen, if such an agent wrote this message.
+/// Says how a script, or an agent without a window, can write unseen, if one of them wrote this message.
 pub fn send_grant_hint(held: &HeldAsk) -> Option<String> {
+    if held.hold.cause == Some(HoldCause::Script) {
+        return Some("If the script is your own, run its command with MESSAGING_AS_PERSON=1, and it sends at once.".to_owned());
+    }
     let recipient = recipient(held);
     let subject = recipient.split(['/', ' ']).next()?;
     (held.hold.headless && held.hold.cause == Some(HoldCause::Unseen)).then(|| {
@@ -51,8 +54,13 @@ impl ItemDetail {
         detail.add("Id", held.id).audience = FactAudience::Script;
         detail.add("Kind", "held message").audience = FactAudience::Script;
         detail.add("To", recipient(held));
-        if !is_draft {
+        if cause == Some(HoldCause::Script) {
+            detail.add("From", "a script, in your name");
+        } else if !is_draft {
             detail.add("From", format!("your agent {}", held.agent));
+        }
+        if let Some(note) = held.hold.team.describe() {
+            detail.add("Team", note.one_line(usize::MAX));
         }
         detail.add_value("Written", FactValue::Past(held.held_at));
         if let Some(hint) = send_grant_hint(held) {
@@ -91,8 +99,10 @@ pub(super) fn choices(held: &HeldAsk, content: Option<&RequestText>) -> Vec<Deta
     // Only the command line can show what the files of a handoff hold.
     let Some(content) = content.filter(|content| !content.handoff) else { return vec![discard] };
 
+    let team = held.hold.team.describe().map(|note| format!(" {}", note.one_line(usize::MAX)));
+    let team = team.unwrap_or_default();
     let send = DetailChoice::new("send", UserAction::SendHeld(id), format!("allow {id}"))
-        .with_question(format!("Send this to {recipient}."));
+        .with_question(format!("Send this to {recipient}.{team}"));
     let edit = content.editable.as_ref().filter(|text| !text.is_empty()).map(|text| {
         let action =
             UserAction::Send(MessageDestination::Held(id), safe_with_tabs(text.as_untrusted()));

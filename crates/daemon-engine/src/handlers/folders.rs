@@ -30,11 +30,10 @@ pub(super) fn list(
 pub(super) fn add(
     engine: &mut DaemonEngine,
     cx: &mut TurnContext<'_, '_>,
-    call: &IpcCallContext,
+    _: &IpcCallContext,
     folder: TeamFolder,
 ) -> HandlerResult<Done> {
     super::worker::refuse_under_host(engine)?;
-    super::share::require_person(engine, call)?;
     if engine.teams.contains_user_home(&folder.path) {
         return Err(invalid_field_error("path", "a project's folder, and not your home folder"));
     }

@@ -105,18 +105,13 @@ fn check_caller(
     call: &IpcCallContext,
     held_call: &HeldCall,
 ) -> CallResult<()> {
-    let words = match held_call {
-        HeldCall::Draft { basis: DraftBasis::PrivateWork, .. }
-            if engine.ipc.person_input_source(call.conn()).is_none() =>
-        {
-            "this draft saw your conversations or uncommitted changes, so it must be sent from a terminal or a paired browser"
-        }
-        _ if !engine.ipc.is_positively_person(call.conn()) => {
-            "this sends an agent's text to a colleague, so the caller needs a terminal or visible parent processes"
-        }
-        _ => return Ok(()),
-    };
-    Err(CallError::refused(Code::Forbidden, words))
+    if matches!(held_call, HeldCall::Draft { basis: DraftBasis::PrivateWork, .. })
+        && engine.ipc.person_input_source(call.conn()).is_none()
+    {
+        let words = "this draft saw your conversations or uncommitted changes, so it must be sent from a terminal or a paired browser";
+        return Err(CallError::refused(Code::Forbidden, words));
+    }
+    Ok(())
 }
 
 /// Sends a message that the person has seen, or else only their own `text`. One that fails keeps waiting, so that

@@ -95,7 +95,8 @@ impl InviteArgs {
                 init_plan.as_ref().map_or_else(|| startup_plan.steps(), |plan| plan.steps.clone());
             steps.splice(..0, further.iter().flat_map(|further| further.introduce("start")));
             steps.extend(hosting_plan.steps());
-            let repository = JoiningRepository::current(context).filter(|_| further.is_none());
+            let repository =
+                if further.is_none() { JoiningRepository::current(context) } else { None };
             steps.extend(repository.as_ref().map(JoiningRepository::step));
             steps.push(format!("Print an invitation for {}", self.invitee.name));
             if self.steps.explain {

@@ -82,6 +82,9 @@ pub(crate) async fn detect_harness_version(
     context: &CliContext,
     harness: Harness,
 ) -> Option<HarnessVersion> {
+    if on_path(context, harness.row().command).is_none() {
+        return HarnessVersion::last_used(harness, &user_settings_dirs(context).ok()?);
+    }
     HarnessVersion::installed(harness, context.environment.path.as_ref()?).await
 }
 

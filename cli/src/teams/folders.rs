@@ -242,7 +242,7 @@ async fn team_with_same_remote(
             found.push(team);
         }
     }
-    found.pop().filter(|_| found.is_empty())
+    if found.len() == 1 { found.pop() } else { None }
 }
 
 fn remotes_of(folder: &Path) -> BTreeSet<String> {

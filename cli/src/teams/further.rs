@@ -245,7 +245,13 @@ pub(crate) async fn editable_table(
         return Err(CliError::new(Code::NoIdentity, "this device is in no team yet")
             .with_remedy("run `messaging init` first."));
     }
-    Ok((None, TeamTable::with_first(home, default_name(context).await?).map_err(refusal)?))
+    let mut table = TeamTable::with_first(home, default_name(context).await?).map_err(refusal)?;
+    // A folder that the person has assigned by name keeps its team when one above it goes to another.
+    let first = table.first().clone();
+    for folder in folders::list(context).await.folders.iter().filter(|folder| folder.below) {
+        table.assign(&folder.path, Some(&first)).map_err(refusal)?;
+    }
+    Ok((None, table))
 }
 
 /// Errors: a harness names the first home, so that all its agents would join the first team.

@@ -141,7 +141,7 @@ pub fn with_workspace(
     let folder =
         HostLocation::parse(&folder.to_string_lossy().replace(char::is_control, "\u{fffd}"));
     Register {
-        place: cwd.filter(|_| folder.is_some()).map(crate::teams::registered_place),
+        place: folder.as_ref().and(cwd).map(crate::teams::registered_place),
         folder,
         repo: truncate_for_presence(repo),
         branch: truncate_for_presence(branch),

@@ -11,7 +11,8 @@ use messaging_runtime::log::diagnostics::LogFailure as _;
 use messaging_runtime::{files, program};
 use serde::Deserialize;
 
-use crate::table::Harness;
+use crate::settings::UserSettingsDirs;
+use crate::table::{Harness, claude_code};
 
 /// How long `--version` may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -38,6 +39,19 @@ impl fmt::Display for HarnessVersion {
 }
 
 impl HarnessVersion {
+    /// Returns the version that the person used last, for a harness whose program is not on the path. Only an old Claude
+    /// Code is known to lose settings over our hooks.
+    #[must_use]
+    pub fn last_used(harness: Harness, places: &UserSettingsDirs) -> Option<Self> {
+        if harness != Harness::ClaudeCode {
+            return None;
+        }
+        Self::find(
+            &claude_code::settings::last_used_version(places)?,
+            harness.row().versions?.tested,
+        )
+    }
+
     /// Returns the version of the harness on `path`, or `None` if it is absent or does not tell.
     pub async fn installed(harness: Harness, path: &OsStr) -> Option<Self> {
         let versions = harness.row().versions?;
@@ -114,7 +128,8 @@ async fn query_program_version(harness: Harness, program: &Path) -> Option<Harne
             tracing::debug!(event = "step.failed", step = "ask for the version", ?cause)
         })
         .ok()?;
-    let (output, tested) = (String::from_utf8_lossy(&output), harness.row().versions?.tested);
+    let output = String::from_utf8_lossy(&output);
+    let tested = harness.row().versions?.tested;
     // A build from source is taken to be recent.
     HarnessVersion::find(&output, tested).or_else(|| output.contains("0.0.0").then_some(tested))
 }
@@ -122,6 +137,25 @@ async fn query_program_version(harness: Harness, program: &Path) -> Option<Harne
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_latest_conversation_tells_the_version_of_a_program_that_is_not_on_the_path() {
+        let user = tempfile::tempdir().unwrap();
+        let places = UserSettingsDirs { user: user.path().to_owned(), ..Default::default() };
+        assert_eq!(HarnessVersion::last_used(Harness::ClaudeCode, &places), None);
+
+        for (project, version, seconds) in [("new", "2.1.100", 2), ("old", "2.1.358", 1)] {
+            let path = user.path().join(".claude/projects").join(project).join("a.jsonl");
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(&path, format!("{{\"version\":\"{version}\"}}\n{{}}\n")).unwrap();
+            let file = std::fs::File::options().write(true).open(path).unwrap();
+            file.set_modified(std::time::UNIX_EPOCH + Duration::from_secs(seconds)).unwrap();
+        }
+        assert_eq!(
+            HarnessVersion::last_used(Harness::ClaudeCode, &places),
+            Some(HarnessVersion(2, 1, 100))
+        );
+    }
 
     #[test]
     fn a_version_is_found_in_each_way_of_printing_it() {

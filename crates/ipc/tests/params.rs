@@ -116,7 +116,7 @@ fn example(method: Method) -> Value {
             json!({"name": "shop-ask", "settings": "01JZ3V7H2Q4W8X9Y0Z1A2B3C4D", "people": ["bob"], "team": false, "perDay": 20})
         }
         ShareRemove => json!({"name": "shop-ask"}),
-        ApproverList | HistoryList | ShareList | GrantAgentsList => json!({}),
+        ApproverList | FoldersList | HistoryList | ShareList | GrantAgentsList => json!({}),
         GrantAgentsSet => json!({"person": "bob", "agents": ["shop"], "direction": "in"}),
         DeviceConfirm => json!({"device": MACHINE}),
         ApproverSet => json!({"device": MACHINE, "listed": true}),

@@ -10,7 +10,7 @@ use messaging_ipc::shapes::REPLY_EXTENSION;
 use messaging_store::StoreError;
 use serde_json::Value;
 
-use super::folders::FolderStanding;
+use super::folders::FolderMembership;
 use super::offered::untrusted_task_class;
 use super::{AccessResult, AccessRules, Flow, Permit};
 use crate::access::judge::judge_for_mail;
@@ -267,8 +267,8 @@ fn recipient_refusal(
 
     if !rules.is_own_device(&sender.machine) {
         // The code is that for a name that no agent has, so that nobody can probe for a folder.
-        let standing = rules.standing_of(session)?;
-        if standing == FolderStanding::Elsewhere || (standing.is_hidden() && !is_answer) {
+        let membership = rules.membership_of(session)?;
+        if membership == FolderMembership::Elsewhere || (membership.is_hidden() && !is_answer) {
             return Ok(Some(Code::UnknownSession));
         }
     }

@@ -210,7 +210,7 @@ fn take_unlisted(
     let mut unlisted = Vec::new();
     if !engine.has_host() {
         for row in std::mem::take(rows) {
-            if rules.standing_of(&row)?.is_hidden()
+            if rules.membership_of(&row)?.is_hidden()
                 || (has_untrusted_reader && authorship::has_agents_name(cx.tx, &row)?)
             {
                 unlisted.push(row);

@@ -18,7 +18,7 @@ use messaging_store::{StoreError, StoreReader};
 use serde_json::{Value, json};
 
 use super::exchanges::awaiting_approval;
-use crate::access::folders::FolderStanding;
+use crate::access::folders::FolderMembership;
 use crate::agents::exchanges;
 use crate::clients::views::message_text;
 use crate::engine::DaemonEngine;
@@ -348,8 +348,8 @@ fn take_folder_line(
     cx: &mut TurnContext<'_, '_>,
     session: &SessionRow,
 ) -> Result<Option<String>, StoreError> {
-    let standing = engine.rules(cx).standing_of(session)?;
-    let is_elsewhere = standing == FolderStanding::Elsewhere;
+    let membership = engine.rules(cx).membership_of(session)?;
+    let is_elsewhere = membership == FolderMembership::Elsewhere;
     let was_elsewhere =
         std::mem::replace(&mut engine.windows.state_of(session.id).is_elsewhere, is_elsewhere);
     if is_elsewhere && !was_elsewhere {
@@ -360,7 +360,7 @@ fn take_folder_line(
         )));
     }
 
-    let FolderStanding::Undecided { project, is_named_after_folder: true } = standing else {
+    let FolderMembership::Undecided { project, is_named_after_folder: true } = membership else {
         return Ok(None);
     };
     let is_due = engine.rules(cx).has_colleagues()

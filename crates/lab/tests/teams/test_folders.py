@@ -58,6 +58,15 @@ def test_join_adds_the_current_repository_and_its_worktrees(lab):
     assert "home folder" in carol.run("teams", "assign").stderr
 
 
+def test_an_assigned_folder_keeps_its_team_when_the_one_above_goes_to_another(lab):
+    inner = in_folder(lab.alice, "client/ours")
+    inner.cli("teams", "assign")
+    client, _ = join_globex(lab)
+    for person, team in ((inner, "lab"), (client, "globex")):
+        listed = person.cli("teams")
+        assert listed["current"] == team and listed["isListed"], listed
+
+
 def test_a_second_clone_asks_which_team_is_meant(lab):
     agent = set_up(lab, ClaudeCode, "client", "client-2")
     client, other_bob = join_globex(lab)

@@ -8,7 +8,7 @@ use messaging_core::task::TaskState;
 use messaging_ipc::methods::consent::{
     Answer, AnswerPreview, AnswerRequest, Answered, RequestKind,
 };
-use messaging_ipc::methods::folders::TeamFolder;
+use messaging_ipc::methods::folders::{HeldTeam, TeamFolder};
 use messaging_ipc::methods::held::{DraftBasis, HeldOutcome};
 use messaging_ipc::methods::msg::Send;
 use messaging_ipc::scalars::Target;
@@ -136,8 +136,7 @@ pub(in crate::handlers) fn release(
 
     let request = request_to_settle(&held, &held_call);
     make_call(engine, cx, call, &held, &held_call)?;
-    if let Some(path) = held.summary.team.outside.clone().filter(|_| held.summary.team.adds_folder)
-    {
+    if let HeldTeam { outside: Some(path), adds_folder: true, .. } = held.summary.team.clone() {
         team_folders::add(cx.tx, TeamFolder { path, below: false })?;
         engine.presence.mark_changed();
     }

@@ -1,6 +1,7 @@
 //! One task of a teammate who is not trusted, in a worktree.
 
 use super::*;
+use crate::tests::approvals::SHELL;
 
 const TYPED: u64 = 9_001;
 

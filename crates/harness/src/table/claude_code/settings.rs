@@ -11,7 +11,7 @@ use crate::read_rules::ReadDenial;
 use crate::settings::UserSettingsDirs;
 use crate::setup::SettingsBackup;
 use crate::setup::{get, read_or_empty, with_drop_ins};
-use crate::table::{HarnessSettingsReview, WorkerLaunchContext};
+use crate::table::{HarnessSettingsReview, WorkerLaunchContext, json_lines};
 use crate::workspace::GitCheckoutInfo;
 
 const API_KEY: &str = "ANTHROPIC_API_KEY";
@@ -117,6 +117,23 @@ fn gives_auto_mode(places: &UserSettingsDirs, cwd: &Path) -> bool {
             .map(|file| get(&read_or_empty(&file), &["permissions", "defaultMode"]));
         modes.rev().find(Value::is_string).is_some_and(|mode| mode == AUTO_MODE)
     })
+}
+
+/// Returns the version that wrote the latest conversation. That also works for an alias or an editor's own program.
+pub(crate) fn last_used_version(places: &UserSettingsDirs) -> Option<String> {
+    #[derive(serde::Deserialize)]
+    struct TranscriptLine {
+        version: String,
+    }
+
+    let entries = |folder: PathBuf| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let files = entries(settings_folder(places).join("projects"))
+        .flat_map(|project| entries(project.path()));
+    let transcripts =
+        files.filter(|file| file.path().extension().is_some_and(|end| end == "jsonl"));
+    let latest =
+        transcripts.max_by_key(|file| file.metadata().and_then(|found| found.modified()).ok())?;
+    Some(json_lines::read_tail::<TranscriptLine>(&latest.path())?.last()?.version)
 }
 
 /// Whether the person has told Claude Code not to use this key.

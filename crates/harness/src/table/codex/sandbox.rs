@@ -109,7 +109,9 @@ pub(crate) fn read_denials(places: &UserSettingsDirs, project: &Path) -> Vec<Rea
             let below = below.filter(|(_, access)| is_deny(access));
             denials
                 .extend(below.filter_map(|(pattern, _)| denial_of(&format!("{path}/{pattern}"))));
-            denials.extend(denial_of(path).filter(|_| is_deny(access)));
+            if is_deny(access) {
+                denials.extend(denial_of(path));
+            }
         }
     }
     // In a profile, the workspace's own entry wins over one for a folder above it.

@@ -40,7 +40,8 @@ impl ConsentFixture {
     }
 
     fn open_agent(&mut self, path: &str, more: Value) -> TestSessionHandle {
-        let session = self.engines.session(1, name_of(path), merged(registration(path), &more));
+        let name = more["name"].as_str().unwrap_or(name_of(path));
+        let session = self.engines.session(1, name, merged(registration(path), &more));
         self.engines.advance(3_000);
         session
     }
@@ -79,6 +80,7 @@ fn an_agent_that_is_named_after_its_folder_is_listed_only_while_that_is_in_the_t
     fixture.trust_alice(HOUR_MS);
     fixture.open_agent("/home/person/job-applications", json!({}));
     fixture.open_agent("/home/person/notes", json!({"name": "helper"}));
+    fixture.open_agent("/home/person/求职", json!({"name": "mcp"}));
     assert_eq!(fixture.listed(), ["helper"]);
     assert!(fixture.engines.tables_with(0, "job-applications").is_empty());
 
@@ -204,7 +206,8 @@ fn with_several_teams_no_standing_yes_and_no_window_covers_a_folder_of_none() {
 
 #[test]
 fn a_former_team_exchanges_nothing_with_an_agent_whose_folder_or_conversation_is_elsewhere() {
-    for is_resumed in [false, true] {
+    // The table lists the client's folder, but not one that a message has added to the first team.
+    for began_in in [None, Some("/home/person/client"), Some("/home/person/shop")] {
         let mut fixture = ConsentFixture::in_folder();
         fixture.trust_alice(HOUR_MS);
         fixture.change_folders("folders.add", json!({"path": WEB}));
@@ -212,9 +215,9 @@ fn a_former_team_exchanges_nothing_with_an_agent_whose_folder_or_conversation_is
             fixture.agent_sends(merged(asking(), &json!({"parts": [{"text": "Port?"}]})));
         let held = fixture.agent_sends(json!({"to": "carol"}))["envelopeId"].take();
 
-        if is_resumed {
+        if let Some(start) = began_in {
             fixture.set_table(&[], &["/home/person/client"]);
-            let resumed = json!({"conversation": "old", "beganIn": place("/home/person/client")});
+            let resumed = json!({"conversation": "old", "beganIn": place(start)});
             fixture.register_window(merged(registration(WEB), &resumed));
         } else {
             fixture.set_table(&[], &[WEB]);

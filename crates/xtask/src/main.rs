@@ -14,7 +14,7 @@ const USAGE: &str = "\
 usage: cargo xtask <command>
 
   arrows         compare the crates' dependencies with crates/xtask/arrows.toml
-  tidy           look for what the compiler does not: purpose lines, long files, banned names, sleeping tests
+  tidy           look for what the compiler does not: purpose lines, layers, links, sleeping tests
   gen            write the schemas and pages that come from the libraries
   gen --all      also run the tests that write pages and snapshots; review the difference afterwards
   gen --check    say which generated files are out of date

@@ -68,7 +68,7 @@ fn walk(root: &Path, folder: &Path, files: &mut Vec<TextFile>, faults: &mut Vec<
             if name != "target" && name != ".git" && name != "node_modules" {
                 walk(root, &path, files, faults);
             }
-        } else if kind.is_file() {
+        } else if kind.is_file() && name != ".git" {
             // Skip a file that was deleted meanwhile or is not text.
             if let Ok(text) = std::fs::read_to_string(&path) {
                 files.push(TextFile { path: relative(root, &path), text });
@@ -100,6 +100,10 @@ pub(crate) fn shipped_part(text: &str) -> &str {
         at = start + 1;
     }
     text
+}
+
+pub(crate) fn is_test(path: &str) -> bool {
+    path.contains("/tests/") || path.ends_with("tests.rs")
 }
 
 #[cfg(test)]

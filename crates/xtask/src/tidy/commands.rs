@@ -5,8 +5,8 @@
 use std::collections::BTreeSet;
 
 use super::layers::references;
-use super::length::is_test;
 use crate::tree::TextFile;
+use crate::tree::is_test;
 
 /// The modules that know all commands.
 const ABOVE_COMMANDS: [&str; 6] = ["lib", "program", "routing", "args", "usage", "commands"];

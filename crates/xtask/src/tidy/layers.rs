@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
-use super::length::is_test;
+use crate::tree::is_test;
 use crate::tree::{TextFile, shipped_part};
 
 const RULES_FOLDER: &str = "crates/xtask/layers/";

@@ -165,7 +165,7 @@ pub(crate) async fn show_held(
         context.print_to_stderr(&preview.render_for_sender(recipient, &files));
         if files.iter().any(|file| file.is_uncommitted) {
             context.print_to_stderr(
-                "To leave a file behind, discard this and run `messaging handoff` yourself.\n",
+                "To leave a file behind, discard this and hand the work over in your own terminal.\n",
             );
         }
     }

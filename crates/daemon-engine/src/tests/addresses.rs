@@ -112,6 +112,10 @@ fn dormant_address_yields_its_name_only_without_mail() {
 fn dormant_address_yields_to_a_later_window_on_another_device() {
     for is_desk_off in [false, true] {
         let mut engines = own_devices();
+        engines.admin(1);
+        for at in [0, 1] {
+            engines.call(at, CONN, "folders.add", json!({"path": "/shop"})).unwrap();
+        }
         let sender = open(&mut engines, 2, "web", "/web");
         open_and_close(&mut engines, "shop", "/shop");
         names_after_days(&mut engines, 2);

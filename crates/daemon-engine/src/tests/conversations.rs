@@ -55,6 +55,7 @@ impl ShownMailFixture {
         let mut engines = DaemonEngineFixture::two_with_admin_clients();
         let grant = json!({"subject": {"person": "alice"}, "ask": "open", "trust": true});
         engines.call(1, CONN, "grant.set", grant).unwrap();
+        engines.call(1, CONN, "folders.add", json!({"path": "/web"})).unwrap();
         let web = engines.session(1, "web", window("first"));
         let sender = match kind {
             MailKind::TypedMessage | MailKind::TypedQuestion => open_terminal(&mut engines),

@@ -148,13 +148,11 @@ fn a_waiting_handoff_of_4edf6576_opens_intact() {
 fn a_held_message_of_4edf6576_is_sent_once_it_is_allowed() {
     let old = ReleasedDataFixture::of("4edf6576/holding");
     let mut engines = old.check_answers();
-    let terminal = ClientProcessAncestry { has_terminal: true, ..Default::default() };
-    engines.open_client(0, CONN + 1, SocketTier::Admin, terminal);
     let listed = engines.call(0, CONN, "request.list", json!({})).unwrap();
 
     let before = engines.count(0, "SELECT count(*) FROM outbox");
     let answer = json!({"id": listed["requests"][0]["id"], "answer": "once"});
-    engines.call(0, CONN + 1, "request.answer", answer).unwrap();
+    engines.call(0, CONN, "request.answer", answer).unwrap();
     assert_eq!(engines.count(0, "SELECT count(*) FROM outbox"), before + 1);
 }
 

@@ -46,6 +46,7 @@ impl ShareFixture {
         let mut engines =
             DaemonEngineFixture::reserved(&[("bob", "desk"), ("ada", "pad"), ("cleo", "pc")]);
         open_terminal(&mut engines);
+        engines.call(BOB, PERSON, "folders.add", json!({"path": "/shop"})).unwrap();
         let window = engines.session(BOB, "shop", json!({"folder": "/shop"}));
         let askers = engines.sessions([(ADA, "api"), (CLEO, "api")]);
         engines.call(BOB, PERSON, "share.set", share_params(more)).unwrap();

@@ -190,6 +190,7 @@ fn an_agent_sends_and_saves_by_path_within_its_folder() {
         let folder = fixture.path().join(name);
         let mut server = Command::new(program(fixture.path(), "messaging-mcp"));
         fs::create_dir(&folder).unwrap();
+        machine.call("folders.add", json!({"path": folder}));
         server
             .args(["--name", name, "--home"])
             .arg(machine.home())

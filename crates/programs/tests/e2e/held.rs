@@ -76,7 +76,11 @@ fn unproven_scripts_message_fails_and_waits_unless_its_reader_is_trusted() {
     assert_eq!(held.len(), sends.len());
     for id in held.iter().map(|held| held["id"].as_str().unwrap()) {
         assert!(notices.contains(id), "{notices}");
-        refused(&run(script(&bob, &["request", "once", id, "--yes"]), b""));
+        let answered = run(script(&bob, &["request", "once", id, "--yes"]), b"");
+        assert!(
+            answered.status == 5 && answered.stderr.contains("only the person"),
+            "{answered:?}"
+        );
         bob.ok(&["allow", id, "--yes"]);
     }
     assert_eq!(api.holds(2), ["1", "3"]);

@@ -152,6 +152,7 @@ impl Story {
             last_answer: Value::Null,
             played: 0,
         };
+        story.team.must(DESK, "folders.add", json!({"path": window::FOLDER}));
         story.open_window(0);
         for (device, other) in [(ADA, DESK), (DESK, ADA)] {
             let person = story.team.persons[other].clone();

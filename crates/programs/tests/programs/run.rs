@@ -18,7 +18,8 @@ pub(crate) fn clean(program: &Path) -> Command {
     // Otherwise `doctor` would find the harnesses of the real user, and their settings.
     command.env_clear().env("PATH", "/usr/bin:/bin:/usr/sbin:/sbin");
     command.env("HOME", "/nonexistent").stdin(Stdio::null());
-    command.envs(TestChildProcess::persons_variables());
+    // A plan would otherwise name the repository of these tests.
+    command.envs(TestChildProcess::persons_variables()).current_dir("/");
     command
 }
 

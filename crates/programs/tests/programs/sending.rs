@@ -192,7 +192,7 @@ fn a_line_that_waits_for_the_relay_says_so() {
 fn send_to_an_unknown_agent_lists_the_running_agents() {
     let ran = with(&newcomer(), &["send", "bob/new", "hello"]);
     assert_eq!(ran.status, 6, "{ran:?}");
-    let next = "cannot find the agent \"bob/new\"; known agents: bob/api@laptop\nNext: if the agent has just";
+    let next = "cannot find the agent \"bob/new\"; known agents: bob/api@laptop\nNext: ask the person instead";
     assert!(ran.stderr.contains(next), "{ran:?}");
 }
 

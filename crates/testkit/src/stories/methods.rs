@@ -47,7 +47,7 @@ const EXCUSED: [(&str, &str); 11] = [
         "It needs a browser or an approver, which only the engine's own tests have.",
         "web.remove approver.set",
     ),
-    ("It needs agents in folders, which only the engine's own tests have.", "folders.add folders.remove"),
+    ("It needs agents in several folders, which only the engine's own tests have.", "folders.remove"),
     ("It says who a client is, which each simulated client shows from its start.", "caller.confirm"),
     ("It gives a task to a worker, which only the engine's own tests have.", "offer.copy"),
 ];

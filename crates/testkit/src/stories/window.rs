@@ -8,6 +8,7 @@ use super::{DESK, SETTLE_MS, Story, elements, marker};
 use crate::world::SimClientId;
 
 pub(super) const AGENT: &str = "store";
+pub(super) const FOLDER: &str = "/home/bob/store";
 
 #[derive(Default)]
 pub(super) struct Window {
@@ -79,7 +80,7 @@ impl Story {
     fn register(&mut self, mut params: Value) {
         params["agent"] = "claude-code".into();
         params["name"] = AGENT.into();
-        params["folder"] = "/home/bob/store".into();
+        params["folder"] = FOLDER.into();
         params["state"] = if self.window.is_busy { "busy" } else { "idle" }.into();
         let response = self.call_as_agent("session.register", params);
         if response["result"]["name"] != AGENT {

@@ -267,6 +267,9 @@ fn make_valid(method: Method, params: &mut Value, session: &WriterSession, worke
             // Only an OpenCode session has a host.
             remove(params, "host");
             params["folder"] = format!("/{}", params["folder"].as_str().unwrap_or_default()).into();
+            for place in ["place", "beganIn"] {
+                params[place] = json!({"path": params["folder"], "project": params["folder"]});
+            }
             // The window's server takes these two from its harness, and not from the model.
             if session.writer == Writer::Server {
                 params["agent"] = "claude-code".into();

@@ -34,7 +34,9 @@ pub(crate) const fn for_code(code: Code) -> &'static str {
         Code::Duplicate => "nothing to do; the message was already received.",
         Code::RelayUnavailable | Code::InvalidState => "check `messaging status`.",
         Code::NotFound => "check the id or name.",
-        Code::Forbidden => "use a device or account that has permission.",
+        Code::Forbidden => {
+            "`messaging grant list` and `messaging teams` show the person what is allowed."
+        }
         Code::GuardedTurn => "reply only to the person who started this turn.",
         Code::RosterConflict => "run the command again.",
         Code::InviteInvalid => "ask the admin for a new invite.",

@@ -83,7 +83,7 @@ pub(crate) async fn run(
         let folder = std::env::current_dir().unwrap_or_default();
         if *chosen.table.of_folder(&folder) != chosen.row {
             context.print_note(
-                "This folder is outside your team's. The command still acts in your own team.",
+                "This folder is outside the team in which you started. The command does not act in another.",
             );
         }
         return run_here(context, command, siblings).await;

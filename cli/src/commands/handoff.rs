@@ -126,8 +126,9 @@ impl HandoffArgs {
             context.print_note(review::render(&prepared, &source.note, name).trim_end());
         } else {
             loop {
-                let is_first = source.left_files.is_empty();
-                match review::ask(context, &prepared, &source.note, name, is_first).await? {
+                match review::ask(context, &prepared, &source.note, name, &source.left_files)
+                    .await?
+                {
                     HandoffChoice::Send => break,
                     HandoffChoice::Cancel => return Ok(not_sent()),
                     HandoffChoice::Leave(paths) => source.left_files.extend(paths),

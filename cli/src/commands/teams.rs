@@ -68,6 +68,7 @@ enum TeamsCommand {
 ///
 /// Examples:
 ///   messaging teams assign
+///   messaging teams assign ~/web
 ///   messaging teams assign globex
 ///   messaging teams assign none ~/private
 ///
@@ -77,10 +78,23 @@ enum TeamsCommand {
 struct TeamsAssignArgs {
     /// The team, or `none` [default: your only team]
     #[arg(value_name = "TEAM")]
-    team: Option<Label>,
+    team: Option<TeamOrFolder>,
     /// The folder [default: the current repository]
     #[arg(value_name = "DIR")]
     folder: Option<PathBuf>,
+}
+
+/// The first argument of `teams assign`. Somebody with one team names only the folder.
+#[derive(Clone, Debug)]
+enum TeamOrFolder {
+    Team(Label),
+    Folder(PathBuf),
+}
+
+impl From<&str> for TeamOrFolder {
+    fn from(typed: &str) -> Self {
+        typed.parse().map_or_else(|_| Self::Folder(typed.into()), Self::Team)
+    }
 }
 
 /// Change this computer's name for a team
@@ -165,20 +179,28 @@ async fn list(context: &CliContext) -> Result<CliOutput, CliError> {
 
 impl TeamsAssignArgs {
     async fn run(self, context: &CliContext) -> Result<CliOutput, CliError> {
-        let folder = choose_folder(self.folder.as_deref())?;
-        let is_none = self.team.as_ref().is_some_and(|name| name.as_str() == NO_TEAM);
-        if self.folder.is_none() && !is_none && folders::contains_user_home(context, &folder) {
-            return Err(CliError::usage(
-                "your home folder holds all your projects, so it cannot be in a team",
-                "run this again in a project's folder.",
-            ));
+        let (name, folder) = match (self.team, self.folder) {
+            (Some(TeamOrFolder::Folder(folder)), None) => (None, Some(folder)),
+            (Some(TeamOrFolder::Folder(_)), Some(_)) => {
+                return Err(CliError::usage(
+                    "the team comes before the folder",
+                    "run `messaging teams assign TEAM DIR`.",
+                ));
+            }
+            (Some(TeamOrFolder::Team(name)), folder) => (Some(name), folder),
+            (None, folder) => (None, folder),
+        };
+        let folder = choose_folder(folder.as_deref())?;
+        let is_none = name.as_ref().is_some_and(|name| name.as_str() == NO_TEAM);
+        if !is_none {
+            folders::refuse_user_home(context, &folder)?;
         }
-        if context.has_named_home() && (self.team.is_none() || is_none) {
+        if context.has_named_home() && (name.is_none() || is_none) {
             return assign_in_named_home(context, folder, is_none).await;
         }
 
-        let (stored, table) = editable_table(context).await?;
-        let team = match &self.team {
+        let (stored, mut table) = editable_table(context).await?;
+        let team = match &name {
             _ if is_none => None,
             Some(name) => Some(find_named(Some(&table), name)?.clone()),
             None if table.has_several() => {
@@ -192,12 +214,16 @@ impl TeamsAssignArgs {
         if !team.as_ref().is_some_and(ListedTeam::is_first) {
             check_harnesses_use_table(context)?;
         }
-        let leaving =
-            folders::assign(context, stored.as_ref(), table, &folder, team.as_ref()).await?;
+        let leaving = folders::edit_table(context, &mut table, &folder, team.as_ref()).await?;
+        // With one team, no table is needed, and so no hook has to read one.
+        if stored.is_some() || team.is_none() {
+            table.replace(stored.as_ref()).map_err(table_error)?;
+        }
+        folders::tell_daemons(context, &table, &folder, team.as_ref()).await?;
 
         let mut text =
             format!("{} belongs to {}.", display_folder(&folder), describe_owner(team.as_ref()));
-        if team.is_some() && !folders::contains_user_home(context, &folder) {
+        if team.is_some() {
             text += VISIBLE;
         }
         for sentence in &leaving {

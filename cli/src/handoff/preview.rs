@@ -52,7 +52,10 @@ impl HandoffPreview<'_> {
         ];
         let with_password = files.iter().filter(|file| file.has_removed_password);
         let warning = |file: &BundledFile| {
-            format!("A removed line of {} may have a password, which still leaves.", name_of(file))
+            format!(
+                "A removed line of {} may have a password, which still leaves unless you squash the commits.",
+                name_of(file)
+            )
         };
         [
             section(&heading, summary),

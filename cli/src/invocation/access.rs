@@ -256,7 +256,7 @@ const TABLE: &[(CommandAccess, &[&str])] = &[
 ];
 
 /// The next step for a person who was mistaken for an agent or could not be identified.
-pub(crate) const OWN_TERMINAL: &str = "run it in your own terminal.";
+pub(crate) const OWN_TERMINAL: &str = "the person runs it in their own terminal.";
 
 fn command_access(command: &str) -> Option<CommandAccess> {
     TABLE.iter().find(|(_, commands)| commands.contains(&command)).map(|(access, _)| *access)

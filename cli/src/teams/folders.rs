@@ -17,9 +17,9 @@ use messaging_ipc::params::Nothing;
 use messaging_runtime::files;
 use messaging_worktree::repository::Repository;
 
+use super::ChosenTeam;
 use super::further::refusal;
 use super::lookup::OTHER_DAEMON;
-use super::{ChosenTeam, table_error};
 use crate::computer::control;
 use crate::context::CliContext;
 use crate::error::CliError;
@@ -71,8 +71,43 @@ pub(crate) fn each_team(context: &CliContext, table: &TeamTable) -> Vec<(ListedT
     table.teams().map(|row| (row.clone(), context_of(row))).collect()
 }
 
+/// Errors: the folder is the person's home folder, or above it.
+pub(crate) fn refuse_user_home(context: &CliContext, folder: &Path) -> Result<(), CliError> {
+    if contains_user_home(context, folder) {
+        return Err(CliError::usage(
+            "your home folder holds all your projects, so it cannot be in a team",
+            "run this in a project's folder, or name one.",
+        ));
+    }
+    Ok(())
+}
+
+/// Gives a folder to a team in `table`, or with `None` to no team. Returns the sentences about the agents that leave theirs.
+pub(crate) async fn edit_table(
+    context: &CliContext,
+    table: &mut TeamTable,
+    folder: &Path,
+    team: Option<&ListedTeam>,
+) -> Result<Vec<String>, CliError> {
+    let old = table.clone();
+    if team.is_some() {
+        refuse_user_home(context, folder)?;
+        // The table may lack the first team's projects, which would then follow a folder above them into another team.
+        let row = old.first().clone();
+        let first = context.with_team(Some(ChosenTeam { table: old.clone(), row }));
+        let added = first.connect().await?.call::<call::FoldersList>(&Nothing {}).await?.folders;
+        for TeamFolder { path, .. } in added {
+            if path.starts_with(folder) && old.of_folder(&path).is_first() {
+                table.assign(&path, Some(old.first())).map_err(refusal)?;
+            }
+        }
+    }
+    table.assign(folder, team).map_err(refusal)?;
+    Ok(describe_leaving_agents(context, &old, table).await)
+}
+
 /// Says which agents leave their present team if the table becomes `new`, with a sentence for each team.
-pub(crate) async fn describe_leaving_agents(
+async fn describe_leaving_agents(
     context: &CliContext,
     old: &TeamTable,
     new: &TeamTable,
@@ -93,24 +128,6 @@ pub(crate) async fn describe_leaving_agents(
     sentences
 }
 
-/// Gives a folder to a team, or with `None` to no team. `stored` is the table on disk, and `table` its editable copy.
-pub(crate) async fn assign(
-    context: &CliContext,
-    stored: Option<&TeamTable>,
-    mut table: TeamTable,
-    folder: &Path,
-    team: Option<&ListedTeam>,
-) -> Result<Vec<String>, CliError> {
-    let old = table.clone();
-    table.assign(folder, team).map_err(refusal)?;
-    let leaving = describe_leaving_agents(context, &old, &table).await;
-    // With one team, no table is needed, and so no hook has to read one.
-    if stored.is_some() || team.is_none() {
-        table.replace(stored).map_err(table_error)?;
-    }
-    tell_daemons(context, &table, folder, team).await.map(|()| leaving)
-}
-
 /// Takes a folder out of every team but its new one, and then adds it there. A stopped daemon reads the table when it starts.
 pub(crate) async fn tell_daemons(
     context: &CliContext,
@@ -126,9 +143,7 @@ pub(crate) async fn tell_daemons(
             former.connect().await?.call::<call::FoldersRemove>(&params).await?;
         }
     }
-    if let Some((_, new)) = teams.iter().find(|(row, _)| is_new(row))
-        && !contains_user_home(context, folder)
-    {
+    if let Some((_, new)) = teams.iter().find(|(row, _)| is_new(row)) {
         let params = TeamFolder { path: folder.to_owned(), below: true };
         new.connect().await?.call::<call::FoldersAdd>(&params).await?;
     }
@@ -179,18 +194,18 @@ pub(crate) async fn confirm_team(
         return Ok(None);
     }
 
-    let name = &team.name;
-    if !held.adds_folder {
-        return Ok(Some(format!(
-            "Nothing was sent. Start the agent in a folder of {name}, and have it write again."
-        )));
-    }
-    assign(context, Some(table), table.clone(), folder, Some(&team)).await?;
+    let step = if held.adds_folder {
+        format!(
+            "Run `messaging teams assign {}` in {}, restart the agent",
+            team.name,
+            display_folder(folder)
+        )
+    } else {
+        format!("Start the agent in a folder of {}", team.name)
+    };
     Ok(Some(format!(
-        "Nothing was sent, because the agent started in {}. {} now belongs to {name}, whose people will see the folder's name. \
-         Restart the agent, and have it write again.",
-        row.name,
-        display_folder(folder)
+        "Nothing was sent, because the agent started in {}. {step}, and have it write again.",
+        row.name
     )))
 }
 
@@ -225,6 +240,7 @@ pub(crate) async fn ask_team(
         if let Some(team) = teams.iter().find(|team| team.name.as_str() == typed) {
             return Ok(Some((*team).clone()));
         }
+        prompt::write("None of your teams has that name.\n");
     }
 }
 

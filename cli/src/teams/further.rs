@@ -86,7 +86,6 @@ impl FurtherTeamArgs {
         let name = self.new_team.clone().or_else(|| label_of(&title?)).ok_or_else(|| {
             CliError::usage("the team needs a name on this computer", "add --new-team NAME.")
         })?;
-        let before = table.clone();
         // An earlier run may have been interrupted before it joined.
         let unfinished = table
             .named(&name)
@@ -101,9 +100,8 @@ impl FurtherTeamArgs {
                 )
             })?,
         };
-        table.assign(&folder, Some(&row)).map_err(refusal)?;
+        let leaving = folders::edit_table(context, &mut table, &folder, Some(&row)).await?;
         let row = table.named(&name).cloned().unwrap_or(row);
-        let leaving = folders::describe_leaving_agents(context, &before, &table).await;
         let team = ChosenTeam { table, row };
         Ok(FurtherTeamPlan {
             context: context.with_team(Some(team.clone())),

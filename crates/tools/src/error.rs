@@ -100,7 +100,7 @@ pub const fn remedy(code: Code) -> &'static str {
         }
         Code::AmbiguousAddress => "add @label, with a label from messaging_contacts.",
         Code::NoRecipients | Code::UnknownAddress => {
-            "call messaging_contacts and use an address it lists."
+            "call messaging_contacts. If it lacks the one you mean, tell your person, who may have to add this folder to a team."
         }
         Code::Refused => "do not send it again; tell your person the recipient does not accept it.",
         Code::Declined => "do not resend; continue without it, or tell your person.",

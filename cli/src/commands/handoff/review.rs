@@ -3,11 +3,14 @@
 
 use std::path::{Path, PathBuf};
 
+use messaging_worktree::abbreviate_list;
+
 use crate::context::CliContext;
 use crate::error::CliError;
 use crate::handoff::preview::HandoffPreview;
 use crate::handoff::sending::PreparedHandoff;
-use crate::mail::answering::input::{UNKNOWN_KEY, ask_menu};
+use crate::mail::answering::input::{UNKNOWN_KEY, advise_scrolling, ask_menu};
+use crate::teams::own_name;
 use crate::terminal::render::question::render_section;
 use crate::terminal::render::safe_line;
 use crate::terminal::screen::OutputSettings;
@@ -44,27 +47,37 @@ pub(super) fn render_closed_folders(prepared: &PreparedHandoff) -> String {
     render_section(&OutputSettings::for_questions(), heading, &rows)
 }
 
-/// Shows what would leave, with the conversation if `is_first`, until the person chooses.
+/// Shows what would leave, with the conversation the first time, until the person chooses.
 pub(super) async fn ask(
     context: &CliContext,
     prepared: &PreparedHandoff,
     note: &str,
     recipient: &str,
-    is_first: bool,
+    left_files: &[PathBuf],
 ) -> Result<HandoffChoice, CliError> {
     let PreparedHandoff { work, files, findings, .. } = prepared;
     let preview = preview(prepared, note);
-    if is_first {
-        context.print_to_stderr(&preview.render_dialogue());
+    let mut text = if left_files.is_empty() { preview.render_dialogue() } else { String::new() };
+    text += &render(prepared, note, recipient);
+    if !left_files.is_empty() {
+        let names: Vec<_> =
+            left_files.iter().map(|path| safe_line(&path.to_string_lossy())).collect();
+        let heading = "Left behind by you, and not named to the recipient:";
+        text +=
+            &render_section(&OutputSettings::for_questions(), heading, &abbreviate_list(&names));
     }
-    context.print_to_stderr(&render(prepared, note, recipient));
+    context.print_to_stderr(&text);
+    advise_scrolling(context, text.lines().count());
 
     let uncommitted: Vec<_> =
         files.iter().filter(|file| file.is_uncommitted).map(|file| file.path.as_path()).collect();
     let has_warning = !findings.is_empty() || files.iter().any(|file| file.has_removed_password);
     let send = if has_warning { "send anyway" } else { "send" };
     let leave = if uncommitted.is_empty() { "" } else { "[l] leave files behind   " };
-    let menu = format!("[s] {send}   {leave}[m] read all of it   [n] cancel");
+    let team = own_name(context).map(|team| format!(" in the team {team}")).unwrap_or_default();
+    let menu = format!(
+        "Hand this over to {recipient}{team}?\n[s] {send}   {leave}[m] read all of it   [n] cancel"
+    );
     loop {
         match ask_menu(&menu).await?.unwrap_or_default().to_ascii_lowercase().as_str() {
             "s" | "send" => return Ok(HandoffChoice::Send),

@@ -28,11 +28,13 @@ pub(super) fn show_outgoing_text(context: &CliContext, heading: &str, text: &str
     let mut rows = wrap_with_prefix(width, "", "    ", &safe_line(heading));
     rows.extend(wrap_with_prefix(width, "  | ", "  | ", &expand_tabs(text)));
     context.print_to_stderr(&(rows.join("\n") + "\n"));
-    if screen::prompt_terminal_size().is_some_and(|(_, height)| rows.len() + 3 > height) {
-        context.print_to_stderr(&format!(
-            "It has {} lines. Scroll up to read them all.\n",
-            rows.len()
-        ));
+    advise_scrolling(context, rows.len());
+}
+
+/// Says so if the rows that were just printed do not fit above a menu.
+pub(crate) fn advise_scrolling(context: &CliContext, rows: usize) {
+    if screen::prompt_terminal_size().is_some_and(|(_, height)| rows + 3 > height) {
+        context.print_to_stderr(&format!("It has {rows} lines. Scroll up to read them all.\n"));
     }
 }
 

@@ -85,7 +85,7 @@ async fn join(
             .to_owned();
     let repository = JoiningRepository::current(context);
     if let Some(repository) = &repository {
-        confirm_prompt += &format!(" {}.", repository.step());
+        confirm_prompt += &format!("\n{}.", repository.step());
     }
     if !context.confirm(&confirm_prompt).await? {
         return Ok(false);

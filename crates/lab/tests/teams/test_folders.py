@@ -58,10 +58,16 @@ def test_join_adds_the_current_repository_and_its_worktrees(lab):
     assert "home folder" in carol.run("teams", "assign").stderr
 
 
-def test_an_assigned_folder_keeps_its_team_when_the_one_above_goes_to_another(lab):
+@pytest.mark.parametrize("below", [True, False], ids=["assigned", "by-invite"])
+def test_an_added_folder_keeps_its_team_when_the_one_above_goes_to_another(lab, below):
     inner = in_folder(lab.alice, "client/ours")
-    inner.cli("teams", "assign")
+    if below:
+        lab.alice.cli("teams", "assign", str(inner.work))
+    else:
+        inner.cli("invite", "carol", "--no-setup", "--no-service", "--yes")
     client, _ = join_globex(lab)
+    for folder in (lab.alice.home, "/"):
+        assert "home folder" in client.run("teams", "assign", "globex", str(folder)).stderr
     for person, team in ((inner, "lab"), (client, "globex")):
         listed = person.cli("teams")
         assert listed["current"] == team and listed["isListed"], listed
@@ -86,7 +92,7 @@ def test_a_second_clone_asks_which_team_is_meant(lab):
     agent.use(agent.model.next(60), "send", to="bob/cli", text="From the agent.").say()
     terminal.start(f"messaging allow {held(clone)[0]['id']}")
     press(terminal, "Which team do you mean", "globex")
-    assert "now belongs to globex" in flat(terminal.finish()[1])
+    assert "Run `messaging teams assign globex`" in flat(terminal.finish()[1])
     lab.alice.flush(lab.bob)
     assert sees_only(lab.bob) and not any(lab.bob.got(text) for text in ("Typed.", "From the agent.", "From a script."))
 

@@ -71,7 +71,7 @@ def test_an_agents_shell_keeps_its_team_and_cannot_change_the_table(lab, kind):
 
     window.type("Go.")
     turn = agent.model.next(60).call(*agent.shell("messaging send bob/cli 'From the shell.'"))
-    assert "outside this team" in turn.new and "still acts in your own team" in turn.new, turn.new
+    assert "outside this team" in turn.new and "does not act in another" in turn.new, turn.new
     assert window.shows("belongs to the team globex, but this agent stays in lab"), window.screen
     refused = lab.bob.run("send", "alice/client@desk", "From the former team.", "--wait=delivered")
     assert refused.returncode and sees_only(lab.bob) and not lab.bob.got("From the shell.")

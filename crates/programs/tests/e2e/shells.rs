@@ -137,7 +137,7 @@ const ACTS: &[&str] = &[
 #[track_caller]
 pub(crate) fn refused(ran: &CommandOutput) {
     assert_eq!(ran.failure(), failure(5, "forbidden"), "{ran:?}");
-    assert!(ran.stderr.ends_with("Next: run it in your own terminal.\n"), "{ran:?}");
+    assert!(ran.stderr.ends_with("Next: the person runs it in their own terminal.\n"), "{ran:?}");
 }
 
 #[test]

@@ -41,7 +41,7 @@ pub struct OutgoingWork {
     pub branch: Option<String>,
     /// What the bundle will hold.
     pub contents: BundleContents,
-    /// The changed files whose contents will not be in the bundle.
+    /// The changed files whose contents will not be in the bundle, apart from those that the person has chosen.
     pub left_behind: Vec<String>,
     /// The [closed folders](BundleOptions::closed_folders) that have changes. `left_behind` names none of their files.
     pub closed_folders: BTreeSet<PathBuf>,
@@ -121,7 +121,11 @@ impl OutgoingWork {
         left_behind.extend(list_missing(&git, &tree, options.edited)?);
         let closed = left_behind.iter().filter_map(|name| closed_folder_of(Path::new(name)));
         let closed_folders = closed.cloned().collect();
-        left_behind.retain(|name| closed_folder_of(Path::new(name)).is_none());
+        // The recipient gets this list, and a name can be as private as the contents.
+        left_behind.retain(|name| {
+            let path = Path::new(name);
+            closed_folder_of(path).is_none() && !options.left_files.iter().any(|left| left == path)
+        });
         let new_files = private.into_iter().filter(|change| change.old.is_absent());
         Ok(Self {
             closed_folders,

@@ -141,7 +141,8 @@ fn each_text_of_a_handoff_that_arrives_was_shown_or_named() {
         fs::write(fixture.path().join("bundle"), &files[1]).unwrap();
         sh(&shop, "git fetch -q ../bundle HEAD");
         let log = |options: &str| sh(&shop, &format!("git log {options} origin/main..FETCH_HEAD"));
-        assert!(!(said + &log("--patch --text")).contains("PRIVATE"), "seed {seed}: {shown}");
+        let arrived = said + &log("--patch --text");
+        assert!(!arrived.contains("PRIVATE") && !arrived.contains("left/"), "seed {seed}: {shown}");
 
         let last_preview = shown.rsplit("over to bob:").next().unwrap();
         let (leaving, left) = last_preview.split_once("Left behind:").unwrap();

@@ -1,11 +1,12 @@
 //! The suggested next step for each error code.
 //! Spec: §13
 
-use messaging_actions::team_repair::TeamRepair;
+use messaging_actions::team_repair::describe_repair;
 use messaging_core::code::Code;
 use messaging_daemon_engine::RelayLinkError;
 use messaging_ipc::methods::Method;
 use messaging_ipc::shapes::Cause;
+use messaging_ipc::shapes::TeamRepair;
 
 /// Returns the next step after a failure, as a sentence without `Next: `.
 pub(crate) const fn for_code(code: Code) -> &'static str {
@@ -210,7 +211,7 @@ pub(crate) const fn explain_relay_failure(
         Cause::RosterForked => (
             "roster_forked",
             "the relay has another history of the team than this device",
-            TeamRepair::JoinAgain.remedy(),
+            describe_repair(TeamRepair::JoinAgain),
         ),
         Cause::HostedRelayLostTeam => {
             ("relay_database_lost", "the relay on this computer has lost the team", REBUILD_RELAY)

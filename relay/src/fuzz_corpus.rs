@@ -1,16 +1,13 @@
-//! Replays the corpus of `crates/fuzz`. The test is here because the WebSocket codec is private to this crate.
+//! Replays the corpus of `crates/fuzz` for the WebSocket codec, which is private to this crate.
 
-#[path = "../../crates/fuzz/src/checks/mod.rs"]
-mod checks;
+#[path = "../../crates/fuzz/src/checks/websocket.rs"]
+mod check;
 
 use messaging_core::b64;
 
 #[test]
-fn the_fuzz_corpus_passes_its_checks() {
-    for (target, check) in checks::TARGETS {
-        let path = format!("{}/../crates/fuzz/corpus/{target}", env!("CARGO_MANIFEST_DIR"));
-        let corpus = std::fs::read_to_string(path).unwrap();
-        let accepted = corpus.lines().filter(|line| check(&b64::decode_standard(line).unwrap()));
-        assert!(accepted.count() > 0, "no input of {target} is accepted");
-    }
+fn the_fuzz_corpus_passes_its_check() {
+    let corpus = include_str!("../../crates/fuzz/corpus/websocket");
+    let accepted = corpus.lines().filter(|line| check::codec(&b64::decode_standard(line).unwrap()));
+    assert!(accepted.count() > 0);
 }

@@ -14,7 +14,6 @@ use std::time::Duration;
 use messaging_actions::chat_text::repair_advice;
 use messaging_actions::names::DisplayNames;
 use messaging_actions::needs::{AttentionItemSummary, AttentionKind, AwaitedExchange};
-use messaging_actions::team_repair::TeamRepair;
 use messaging_actions::team_repair::describe_silent_host;
 use messaging_actions::wording::count_with_noun;
 use messaging_actions::worker_rows::WorkerRow;
@@ -27,6 +26,7 @@ use messaging_ipc::methods::activity::Approvals;
 use messaging_ipc::methods::notice::{Counts, ListNotices};
 use messaging_ipc::params::Nothing;
 use messaging_ipc::scalars::Count;
+use messaging_ipc::shapes::TeamRepair;
 use messaging_ipc::shapes::{
     Binding, DaemonAlarm, DaemonHealth, DaemonState, DaemonStatus, DeviceStatus, DirectoryHealth,
     Encryption, IdentityView, Notice, NoticeKind, RealmKind, RelayState,

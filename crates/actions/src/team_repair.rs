@@ -1,63 +1,26 @@
-//! Chooses the step that makes a team's device work again. `doctor` names it, and the simulator takes it.
+//! Tells the person why their device does not work in its team, and what to do.
 //! Spec: §4 "Sequencing and forks", §8.9
 
-use messaging_ipc::shapes::{Cause, DaemonStatus, RelayState};
+use messaging_ipc::shapes::{Cause, DaemonStatus, RelayState, TeamRepair};
 
-/// What a person must do about a device that does not work in its team.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TeamRepair {
-    /// Another computer runs with this device's keys.
-    StopDuplicate,
-    /// The relay's roster contradicts this device's.
-    JoinAgain,
-    /// The device lacks a key that it has published.
-    ConfirmRestore,
-    /// The host waits for absent members, and so refuses the new key of a restored one.
-    StopWaiting,
-    /// The device has hosted the team's relay, and no longer does.
-    HostAgain,
-}
-
-impl TeamRepair {
-    /// Returns the step that comes first. A new key cannot be published before the other two are done.
-    #[must_use]
-    pub fn of(status: &DaemonStatus) -> Option<Self> {
-        let is_forked = status.relay_cause == Some(Cause::RosterForked)
-            && status.relay.last_error_at >= status.relay.since;
-        if status.twin_since.is_some() {
-            Some(Self::StopDuplicate)
-        } else if is_forked {
-            Some(Self::JoinAgain)
-        } else if status.has_hosted_relay.is_some()
-            && status.hosts_relay.is_none()
-            && status.relay.state != RelayState::Connected
-        {
-            Some(Self::HostAgain)
-        } else if !status.blocked_members.is_empty() {
-            Some(Self::StopWaiting)
-        } else {
-            status.missing_key_at.map(|_| Self::ConfirmRestore)
+/// Returns the advice for a step.
+#[must_use]
+pub const fn describe_repair(repair: TeamRepair) -> &'static str {
+    match repair {
+        TeamRepair::StopDuplicate => {
+            "find the other copy of this messaging folder and stop its daemon; then run `messaging daemon restart`."
         }
-    }
-
-    #[must_use]
-    pub const fn remedy(self) -> &'static str {
-        match self {
-            Self::StopDuplicate => {
-                "find the other copy of this messaging folder and stop its daemon; then run `messaging daemon restart`."
-            }
-            Self::JoinAgain => {
-                "compare `messaging team list` with an admin, who must repeat any removal that is missing there. If the host was restored or replaced, have them remove and invite you, and run `messaging join -`. If you are the only admin, run `messaging team host`."
-            }
-            Self::StopWaiting => {
-                "if this computer was only asleep or off, run `messaging team finish-move`. Then have them run `messaging identity rotate-enc --restored` again."
-            }
-            Self::HostAgain => {
-                "run `messaging team host`, and send the members the line that it prints."
-            }
-            Self::ConfirmRestore => {
-                "if you restored this device, run `messaging identity rotate-enc --restored`. Until then, it rejects new messages. If you did not, somebody else has its keys: have an admin run `messaging team remove PERSON@DEVICE` for it."
-            }
+        TeamRepair::JoinAgain => {
+            "compare `messaging team list` with an admin, who must repeat any removal that is missing there. If the host was restored or replaced, have them remove and invite you, and run `messaging join -`. If you are the only admin, run `messaging team host`."
+        }
+        TeamRepair::StopWaiting => {
+            "if this computer was only asleep or off, run `messaging team finish-move`. Then have them run `messaging identity rotate-enc --restored` again."
+        }
+        TeamRepair::HostAgain => {
+            "run `messaging team host`, and send the members the line that it prints."
+        }
+        TeamRepair::ConfirmRestore => {
+            "if you restored this device, run `messaging identity rotate-enc --restored`. Until then, it rejects new messages. If you did not, somebody else has its keys: have an admin run `messaging team remove PERSON@DEVICE` for it."
         }
     }
 }

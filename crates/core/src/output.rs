@@ -95,34 +95,7 @@ pub fn clean(text: &str) -> String {
             out.push('\n');
         }
     }
-    secrets::redact(&without_url_passwords(&out))
-}
-
-/// Redacts the password of each `scheme://user:password@host`, such as a proxy's in the output of `env`.
-/// A placeholder stays.
-fn without_url_passwords(text: &str) -> String {
-    let mut pieces = text.split("://");
-    let mut out = String::from(pieces.next().unwrap_or_default());
-    for piece in pieces {
-        out.push_str("://");
-        let authority = piece.split(|c: char| c.is_whitespace() || "/\"'`".contains(c)).next();
-        let credentials = authority.and_then(|authority| authority.rsplit_once('@'));
-        match credentials
-            .and_then(|(credentials, _)| Some((credentials, credentials.split_once(':')?)))
-        {
-            Some((credentials, (user, password)))
-                if password.starts_with(|c| !"$<{[*".contains(c)) =>
-            {
-                out.extend([
-                    user,
-                    ":[redacted password]",
-                    piece.strip_prefix(credentials).unwrap_or_default(),
-                ]);
-            }
-            _ => out.push_str(piece),
-        }
-    }
-    out
+    secrets::redact(&out)
 }
 
 /// Returns the last `bytes` of a text, from a character boundary.

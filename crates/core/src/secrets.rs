@@ -1,20 +1,30 @@
-//! Detects credentials in outgoing data, and reports their kind and field.
+//! Finds credentials and passwords. No other crate has rules of its own for that.
 //! Spec: §8.7
 //!
-//! The detector guards against accidents. It matches the formats that providers issue: a fixed
-//! prefix, an alphabet and a length. Most formats also require a mix of digits, lowercase and
-//! uppercase, which real keys have and placeholders do not. It uses no model, stores nothing, and
-//! never returns the credential itself.
+//! It guards against accidents, uses no model and stores nothing. There are two sorts of secrets:
+//!
+//! - A credential has a format that its provider issues: a fixed prefix, an alphabet and a length. Most formats also
+//!   require a mix of digits, lowercase and uppercase, which real keys have and placeholders do not. That is certain
+//!   enough to refuse a message, so [`scan`] and [`find`] look only for these, and never return the credential itself.
+//! - A password is known by its place: in an address, a command, a file of settings or an `.env` file. Each place has a
+//!   reader, and the readers share their lists of names and their judgement of values.
 
+mod commands;
 mod detect;
+mod dsn;
+mod env_file;
 mod kinds;
+mod names;
 mod passwords;
 mod prefixed;
 mod redact;
+mod settings;
 mod surroundings;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 mod text;
+mod urls;
+mod values;
 
 use alloc::borrow::ToOwned as _;
 use alloc::format;
@@ -26,9 +36,13 @@ use serde_json::Value;
 use crate::b64;
 use crate::code::Failure;
 
+pub use env_file::{PrivateSettings, is_env_file};
 pub use kinds::Kind;
-pub use passwords::{PasswordSource, find_passwords, redact_passwords};
+pub use names::suggests_secret;
+pub use passwords::{PasswordSource, find_passwords, redact_addresses, redact_passwords};
 pub use redact::redact;
+pub use settings::{MOST_PART_BYTES, is_settings_file, passwords_in_settings, searchable_text};
+pub use values::{TOKEN_BYTES, has_random_word};
 
 /// A credential found in a field. Its `Display` is the error shown to the sender, which names the
 /// field and the kind but never the value.

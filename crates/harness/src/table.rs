@@ -60,11 +60,13 @@ pub(crate) mod json_lines;
 pub(crate) mod opencode;
 mod pi;
 mod qwen;
+mod share_harness;
 pub mod sibling_worktree;
 mod vscode;
 mod zed;
 
 pub use claude_code::settings::is_api_key_declined;
+pub use share_harness::ShareHarness;
 
 harnesses! {
     ClaudeCode => claude_code,

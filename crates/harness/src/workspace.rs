@@ -5,8 +5,8 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use messaging_core::ids::SessionName;
+use messaging_git::is_object_id;
 use messaging_runtime::files::real;
-use messaging_worktree::git::is_object_id;
 
 /// Where an agent works.
 #[derive(Clone, Debug, PartialEq, Eq)]

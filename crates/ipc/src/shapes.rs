@@ -25,6 +25,7 @@ mod question;
 mod stalled;
 mod task;
 mod team;
+mod team_repair;
 mod worker;
 
 pub use a2a::{A2aObject, Approved, Content, Part, TaskStatus, TypedIn};
@@ -67,6 +68,7 @@ pub use question::{Choice, Question};
 pub use stalled::{LastWords, StuckMail};
 pub use task::{FollowUp, TaskDelivery, TaskListItem, TaskRecord, TaskRole};
 pub use team::{InviteView, Member};
+pub use team_repair::TeamRepair;
 pub use worker::{
     EndReason, Kinship, REPLY_EXTENSION, Worker, WorkerResult, WorkerScope, WorkerState,
 };

@@ -27,6 +27,8 @@ mod demo;
 mod doctor;
 #[path = "programs/file_errors.rs"]
 mod file_errors;
+#[path = "programs/fuzz_corpus.rs"]
+mod fuzz_corpus;
 #[path = "programs/hostile.rs"]
 mod hostile;
 #[path = "programs/lifecycle.rs"]

@@ -11,7 +11,8 @@ use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
 use crate::encoding::{self, FileEncoding};
-use crate::{DeniedFiles, ShareError, prefilter, redact};
+use crate::file_names::redact_path;
+use crate::{DeniedFiles, ShareError, prefilter};
 
 /// The size above which a file is listed, but neither read nor searched.
 const MAX_FILE_BYTES: usize = 10_000_000;
@@ -43,7 +44,7 @@ impl CommittedFile {
         let (header, path) = entry.strip_prefix("100")?.split_once('\t')?;
         let mut fields = header.split_ascii_whitespace();
         Some(Self {
-            path: redact::path(path).replace('\n', "\\n"),
+            path: redact_path(path).replace('\n', "\\n"),
             blob: fields.nth(2)?.to_owned(),
             size: fields.next().and_then(|size| size.parse().ok()),
         })
@@ -166,7 +167,7 @@ fn visit_blobs<'a>(
         };
 
         let (text, encoding) = encoding::decode(bytes);
-        let text = redact::url_passwords(&text);
+        let text = secrets::redact_addresses(&text);
         let wanted = if prefilter::may_match(&text, query) { &text } else { "" };
         visit(file, &secrets::redact(wanted), encoding);
     }

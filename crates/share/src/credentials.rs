@@ -1,12 +1,8 @@
 //! Recognises the owner's own credentials in a provider's settings, which a share must not send.
 //! Spec: §11 "Shares"
 
-use messaging_core::secrets;
+use messaging_core::secrets::{self, suggests_secret};
 
-use crate::redact;
-
-const SECRET_WORDS: &[&str] =
-    &["auth", "cookie", "credential", "jwt", "key", "passw", "secret", "signature", "token"];
 /// The names of ids that look as random as a key.
 const ID_WORDS: &[&str] =
     &["beta", "model", "organization", "project", "team", "tenant", "version", "workspace"];
@@ -20,7 +16,7 @@ pub(crate) struct RequestField {
 
 impl RequestField {
     pub(crate) fn is_credential(&self) -> bool {
-        is_secret_name(&self.name) || holds_credential(&self.name, &self.value)
+        suggests_secret(&self.name) || holds_credential(&self.name, &self.value)
     }
 
     pub(crate) fn has_credential_besides(&self, key: &str) -> bool {
@@ -41,14 +37,14 @@ fn holds_credential(name: &str, value: &str) -> bool {
             // For example, `"max_tokens": 4096`.
             let is_plain = ["", "Bearer", "false", "null", "true"].contains(&inner_value)
                 || (inner_name.contains("tokens") && inner_value.parse::<u32>().is_ok());
-            (is_secret_name(inner_name) && !is_plain)
+            (suggests_secret(inner_name) && !is_plain)
                 || looks_like_key(name, inner_name)
                 || looks_like_key(inner_name, inner_value)
         }
         _ => looks_like_key(name, member),
     };
 
-    redact::url_passwords(&value) != value
+    secrets::redact_addresses(&value) != value
         || secrets::find(&value).is_some()
         || value.split([',', ';', '?', '&', '{', '}']).any(is_secret_member)
 }
@@ -61,11 +57,7 @@ fn looks_like_key(name: &str, value: &str) -> bool {
     !is_id
         && value
             .split([' ', '"'])
-            .any(|word| !word.contains("://") && redact::has_random_word(word))
-}
-
-pub(crate) fn is_secret_name(name: &str) -> bool {
-    has_word(name, SECRET_WORDS)
+            .any(|word| !word.contains("://") && secrets::has_random_word(word))
 }
 
 fn has_word(name: &str, words: &[&str]) -> bool {

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::commit::SharedCommit;
 use crate::credentials::RequestField;
 use crate::environment::{self, NETWORK, Variables};
-use crate::{DeniedFiles, ShareError, ShareHarness, SharedFiles, claude_code, codex, redact};
+use crate::{DeniedFiles, ShareError, ShareHarness, SharedFiles, claude_code, codex};
 
 /// The variables whose values never appear in an answer or an error.
 const SECRET_VARIABLES: &[&str] =
@@ -202,7 +202,7 @@ impl RunnerSettings {
             .chain(self.credential_fields().map(|field| field.value))
             .filter(|value| value.len() >= MIN_SECRET_BYTES)
             .fold(text.to_owned(), |text, value| text.replace(&value, "[redacted key]"));
-        redact::redact_secrets(&text)
+        messaging_core::secrets::redact(&text)
     }
 }
 

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use messaging_core::time::Ms;
+use messaging_harness::table::ShareHarness;
 use messaging_harness::teams::TeamTable;
 use messaging_runtime::files;
 use messaging_runtime::home_file::HomeFileError;
-use messaging_share::ShareHarness;
 
 pub(crate) use self::file::{TranscriptFile, is_network_path};
 pub use self::settings_folder::SettingsFolder;

@@ -1,8 +1,8 @@
 //! Describes commits, and orders them by ancestry.
 //! Spec: §11 "Answers"
 
+use messaging_core::secrets;
 use messaging_core::time::Ms;
-use messaging_share::redact_secrets;
 use messaging_worktree::repository::{Repository, RepositoryError};
 
 /// How many ids one command line of git gets. Windows allows 32,000 characters.
@@ -33,7 +33,7 @@ impl CommitSummary {
     /// Returns its message after the first line, without secrets.
     #[must_use]
     pub fn explanation(&self) -> String {
-        messaging_share::redact_secrets(self.body.trim()).to_string()
+        secrets::redact(self.body.trim())
     }
 
     /// Reads the commit with this name.
@@ -72,7 +72,7 @@ impl CommitSummary {
             email: email.to_owned(),
             recorded_email: recorded_email.to_owned(),
             authored_at: parse_seconds(authored),
-            subject: redact_secrets(subject),
+            subject: secrets::redact(subject),
             body: body.trim().to_owned(),
             committed_at: parse_seconds(committed),
             parent: parents.split_whitespace().next().map(str::to_owned),

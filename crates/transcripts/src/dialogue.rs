@@ -9,9 +9,9 @@ mod passage;
 use std::io::Read;
 use std::ops::Range;
 
-use messaging_core::secrets::{PasswordSource, redact_passwords};
+use messaging_core::secrets::{self, PasswordSource, redact_passwords};
 use messaging_core::time::Ms;
-use messaging_share::{ShareHarness, redact_secrets};
+use messaging_harness::table::ShareHarness;
 use serde::{Deserialize, Serialize};
 
 use self::builder::DialogueBuilder;
@@ -205,7 +205,7 @@ pub fn write_for_model(entries: &[DialogueEntry], person: &str) -> String {
     let mut text = String::new();
     for entry in entries {
         let label = if entry.made_change { "MADE THE CHANGE" } else { entry.kind.label(person) };
-        write_line_for_model(&mut text, label, &redact_secrets(&entry.text));
+        write_line_for_model(&mut text, label, &secrets::redact(&entry.text));
     }
     text
 }
@@ -220,6 +220,6 @@ fn shorten(text: &str, bytes: usize) -> String {
         return text.to_owned();
     }
     // Half of a key would no longer be recognised.
-    let text = redact_secrets(&text[..text.floor_char_boundary(bytes + ENTRY_BYTES)]);
+    let text = secrets::redact(&text[..text.floor_char_boundary(bytes + ENTRY_BYTES)]);
     format!("{} {GAP}", &text[..text.floor_char_boundary(bytes)])
 }

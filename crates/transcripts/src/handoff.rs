@@ -11,8 +11,8 @@ use std::path::Path;
 
 use messaging_core::secrets::{PasswordSource, redact_passwords};
 use messaging_core::time::Ms;
+use messaging_harness::table::ShareHarness;
 use messaging_runtime::files;
-use messaging_share::{ShareHarness, redact_secrets};
 use messaging_worktree::repository::Repository;
 use serde::{Deserialize, Serialize};
 
@@ -98,8 +98,7 @@ impl HandoffDialogue {
         let HandoffCollector { earlier, tests, .. } = collected;
         let clean = |text: &str| {
             // An agent quotes its commands, and a build echoes them.
-            let text = redact_secrets(&collector::with_relative_paths(text, root));
-            redact_passwords(&text, PasswordSource::Text)
+            redact_passwords(&collector::with_relative_paths(text, root), PasswordSource::Text)
         };
 
         let earlier = earlier.map(|text| {

@@ -3,7 +3,7 @@
 
 use std::fmt;
 
-use messaging_share::redact_secrets;
+use messaging_core::secrets;
 use messaging_worktree::repository::Repository;
 
 use crate::change::{ChangedLines, CodeChange};
@@ -147,5 +147,5 @@ fn may_be_secret(line: &str) -> bool {
     (has_secret_word && has_literal)
         || has_random_word
         || has_login_flag
-        || redact_secrets(line) != line
+        || secrets::redact(line) != line
 }

@@ -14,7 +14,7 @@ use std::ops::ControlFlow;
 
 use memchr::memmem::Finder;
 use messaging_core::time::Ms;
-use messaging_share::ShareHarness;
+use messaging_harness::table::ShareHarness;
 
 pub(crate) use self::json::{Lenient, parse_record, parse_time};
 pub(crate) use self::lines::RecordLines;

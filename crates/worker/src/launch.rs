@@ -133,7 +133,7 @@ pub(super) fn launch(
     };
     let (started, gate_end) = io::pipe()?;
     let mut command = program::this_program()?;
-    if is_agent && messaging_worktree::is_among_worktrees(cwd.as_ref()) {
+    if is_agent && git::is_among_worktrees(cwd.as_ref()) {
         // The harness starts outside its sandbox, among the files of its earlier runs.
         git::confine_search_paths(&mut command);
     }

@@ -33,14 +33,13 @@ use messaging_runtime::files::{self, IoResultExt as _, PathError};
 use messaging_runtime::lock::FileLockGuard;
 use serde::{Deserialize, Serialize};
 
-use crate::git::{CancelCheckFn, GitRunner};
+use crate::git::{CancelCheckFn, GitRunner, WORKTREES_FOLDER as FOLDER, is_among_worktrees};
 pub use cache::RepositoryCache;
 pub use check::CheckObserver;
 pub use check::record::{CheckOutcome, CheckState};
 pub use create::PlannedWorktree;
 pub use create::base::WorktreeBase;
 pub use create::import::ReceivedPatch;
-pub use create::location::{checkout_of, is_among_worktrees};
 pub use editor::edit_text;
 use git::checkout::{self, GitCheckout};
 pub use handoff::incoming::{IncomingWork, ReceivedBundle, fetch_remotes};
@@ -72,8 +71,6 @@ pub use worktrees::WorktreeRegistry;
 /// The arbitrary digits keep a person from choosing such a name.
 pub const SCRATCH_PREFIX: &str = "messaging-scratch-7319";
 
-/// The end of the name of the folder for worktrees beside a checkout, and the whole name inside one.
-const FOLDER: &str = ".messaging-worktrees";
 /// The start of the name of each branch that we create.
 const BRANCH_PREFIX: &str = "worker-";
 

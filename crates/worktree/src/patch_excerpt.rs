@@ -108,7 +108,9 @@ mod tests {
             let patch = format!("{small}{lock}{large}{small}+no line feed");
             for step in [1, 7, patch.len()] {
                 let mut excerpt = PatchExcerpt::new(100);
-                patch.as_bytes().chunks(step).for_each(|piece| excerpt.push(piece));
+                for piece in patch.as_bytes().chunks(step) {
+                    excerpt.push(piece);
+                }
                 let named = "[not shown, because it is too large: 1.9 KiB]\n";
                 assert_eq!(excerpt.finish(), format!("{small}{lock}{named}{small}+no line feed"));
             }

@@ -41,7 +41,7 @@ impl WorktreeRegistry {
     pub fn containing(&self, folder: &Path) -> Option<Worktree> {
         let mut candidates = folder
             .ancestors()
-            .filter_map(|path| Some((path, location::checkout_of(path.parent()?)?)));
+            .filter_map(|path| Some((path, crate::git::checkout_of(path.parent()?)?)));
         let (path, named) = candidates.next()?;
         let id = path.file_name()?.to_str()?;
         let with_checkout = |checkout| Worktree {
@@ -178,7 +178,7 @@ impl Worktree {
         let candidates = nearby_folders.chain(list_folder(files::folder_of(&self.checkout.folder)));
 
         let checkouts = candidates
-            .filter(|folder| !location::is_among_worktrees(folder))
+            .filter(|folder| !crate::git::is_among_worktrees(folder))
             .filter_map(|folder| GitCheckout::at(&folder));
         let mut moved = checkouts.map(|checkout| Self { checkout, ..self.clone() });
         moved.find(|moved| {

@@ -2,10 +2,11 @@
 //! relay.
 //! Spec: §11
 
-use messaging_actions::team_repair::{TeamRepair, describe_silent_host};
+use messaging_actions::team_repair::{describe_repair, describe_silent_host};
 use messaging_actions::wording::{count_with_noun, describe_judge_failure};
 use messaging_core::limits::RETAINED_KEYS;
 use messaging_daemon_engine::{LAYOUT, TWIN};
+use messaging_ipc::shapes::TeamRepair;
 use messaging_ipc::shapes::{
     Binding, Cause, DaemonAlarm, DaemonState, DeviceStatus, DirectoryHealth, RelayState,
 };
@@ -248,7 +249,7 @@ const fn remedy_for(alarm: Option<DaemonAlarm>, in_directory: bool) -> &'static 
              backup, ask an admin to run `messaging team remove PERSON@DEVICE` for this device, \
              move messaging's folder aside and join again."
         }
-        Some(DaemonAlarm::Restored) => TeamRepair::ConfirmRestore.remedy(),
+        Some(DaemonAlarm::Restored) => describe_repair(TeamRepair::ConfirmRestore),
         None => {
             "compare `messaging team list` with your teammates before you continue. A device with \
              the wrong history must be removed and invited again."
@@ -367,7 +368,7 @@ fn needs_sign_in(device: &DeviceStatus) -> bool {
 }
 
 /// The fix for two instances that compete for the relay connection.
-const STOP_THE_OTHER: &str = TeamRepair::StopDuplicate.remedy();
+const STOP_THE_OTHER: &str = describe_repair(TeamRepair::StopDuplicate);
 
 /// Checks whether a duplicate instance of this home competes for the relay connection.
 fn check_duplicate_instance(stands: bool) -> DoctorCheck {
@@ -408,8 +409,12 @@ fn check_key_rotation(overview: &StatusCommandData) -> DoctorCheck {
             "{first} was restored and waits to publish a new key, but this computer was away, and first waits for {}",
             overview.status.rotation_waits_for.as_deref().unwrap_or_default().join(", ")
         );
-        return DoctorCheck::fail("key rotation", message, TeamRepair::StopWaiting.remedy())
-            .with_code("member_waits");
+        return DoctorCheck::fail(
+            "key rotation",
+            message,
+            describe_repair(TeamRepair::StopWaiting),
+        )
+        .with_code("member_waits");
     }
     if let Some(awaited) = &overview.status.rotation_waits_for {
         return check_postponed_rotation(awaited);

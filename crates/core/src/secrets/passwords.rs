@@ -1,39 +1,12 @@
-//! Finds passwords by their place in a command, because they have no format of their own.
-//! Spec: §11 "Handoffs"
-//!
-//! It knows assignments such as `PGPASSWORD=…`, options such as `--password …`, headers, fields, SQL, and the short
-//! options of common clients. It guards against accidents, and parses no shell.
+//! Finds and redacts passwords, which have no format of their own and are known by their place.
+//! Spec: §8.7
 
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
 
-const MARK: &str = "[redacted password]";
-/// The ends of the names of secrets, without their punctuation.
-const NAME_ENDINGS: &str = "accesskey apikey authorization cookie credential credentials keypass masterkey \
-    passphrase passwd password privatekey requirepass secret secretkey signingkey sshpass storepass token";
-/// The same for words that count only after punctuation or alone, unlike those in `bypass` and `monkey`.
-const LAST_WORDS: &str = "auth key pass pin pw pwd";
-/// The names that such a word does not make secret.
-const ORDINARY_NAMES: &str = "key pin pwd";
-/// The words between `Authorization:` and its secret.
-const SCHEMES: [&str; 4] = ["basic ", "bearer ", "digest ", "token "];
-/// The options that take a password, after one of these words. `-p*` has its value attached.
-const OPTIONS: [(&str, &str); 8] = [
-    ("7z 7za mariadb mariadb-dump mysql mysqladmin mysqldump mysqlimport rar unrar", "-p*"),
-    ("cqlsh login mongo mongodump mongorestore mongosh sshpass", "-p"),
-    ("bcp ipmitool mosquitto_pub mosquitto_sub sqlcmd unzip zip", "-P"),
-    ("ldapadd ldapmodify ldapsearch ldapwhoami", "-w"),
-    ("redis-cli valkey-cli http https", "-a"),
-    ("curl", "-u -U --user --proxy-user"),
-    ("smbclient", "-U"),
-    ("openssl", "-k -passin -passout"),
-];
-/// The signs that a command reads a password from what `echo` prints.
-const READS_INPUT: [&str; 6] =
-    ["-stdin", "--with-token", "chpasswd", "--passphrase-fd", "sudo -S", "secret-tool"];
-/// The length of the longest value, which keeps the cost linear.
-const VALUE_BYTES: usize = 4_096;
+use super::{commands, dsn, redact, urls};
+
+pub(super) const MARK: &str = "[redacted password]";
 
 /// What kind of text is searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,221 +18,86 @@ pub enum PasswordSource {
     Text,
 }
 
-/// Replaces each password by `[redacted password]`.
+/// Lists the passwords in a command or a text, and in its addresses.
+#[must_use]
+pub fn find_passwords(text: &str, source: PasswordSource) -> Vec<&str> {
+    let mut found = commands::find(text, source);
+    found.extend(find_in_addresses(text));
+    found
+}
+
+/// Lists the secrets in URLs and database addresses. A sign-in whose user is a key counts as two.
+pub(super) fn find_in_addresses(text: &str) -> impl Iterator<Item = &str> {
+    let split = |secret| {
+        let is_sign_in = text[..start_of(secret, text)].ends_with('/');
+        str::splitn(secret, 1 + usize::from(is_sign_in), ':')
+    };
+    urls::find(text)
+        .into_iter()
+        .chain(dsn::find(text))
+        .flat_map(split)
+        .collect::<Vec<_>>()
+        .into_iter()
+}
+
+/// Does what [`redact()`](super::redact()) does, and also replaces the passwords of a command or a text.
 ///
 /// Cost: linear in the text.
 #[must_use]
 pub fn redact_passwords(text: &str, source: PasswordSource) -> String {
-    let mut out = String::new();
+    let text = redact::redact(text);
+    replace(&text, commands::find(&text, source))
+}
+
+/// Replaces only the secrets in URLs and database addresses, which is much faster than [`redact()`](super::redact()).
+#[must_use]
+pub fn redact_addresses(text: &str) -> String {
+    replace(text, [urls::find(text), dsn::find(text)].concat())
+}
+
+/// Replaces slices of `text`, which may overlap.
+fn replace(text: &str, mut secrets: Vec<&str>) -> String {
+    secrets.sort_by_key(|secret| secret.as_ptr());
+    let mut out = String::with_capacity(text.len());
     let mut end = 0;
-    for range in find_ranges(text, source) {
-        out.extend([text.get(end..range.start).unwrap_or_default(), MARK]);
-        end = range.end;
+    for secret in secrets {
+        let start = start_of(secret, text);
+        out.extend(text.get(end..start).into_iter().flat_map(|before| [before, MARK]));
+        end = end.max(start + secret.len());
     }
-    out + text.get(end..).unwrap_or_default()
+    out + &text[end..]
 }
 
-/// Lists the passwords in a text.
-pub fn find_passwords(text: &str, source: PasswordSource) -> impl Iterator<Item = &str> {
-    find_ranges(text, source).into_iter().filter_map(|range| text.get(range))
-}
-
-fn find_ranges(text: &str, source: PasswordSource) -> Vec<Range<usize>> {
-    let is_name_part = |sign: char| sign.is_alphanumeric() || "_-.".contains(sign);
-    let mut found = Vec::new();
-    let mut line_start = 0;
-    for line in text.split_inclusive('\n') {
-        let reads_input = line.contains('|') && READS_INPUT.iter().any(|sign| line.contains(sign));
-        let mut options = "";
-        let mut previous = "";
-        let mut rest = line;
-        loop {
-            rest = rest.trim_start_matches(|sign| !is_name_part(sign));
-            let (word, after) =
-                rest.split_at(rest.find(|sign| !is_name_part(sign)).unwrap_or(rest.len()));
-            if word.is_empty() {
-                break;
-            }
-
-            let start = if has(options, "-p*") && word.starts_with("-p") {
-                rest.get(2..)
-            } else if has(options, word) || (reads_input && has("echo printf", word)) {
-                Some(after.trim_start_matches([' ', '=']).trim_start_matches("-n "))
-            } else {
-                start_after_name(previous, word, after)
-            };
-            let listed = OPTIONS.iter().find(|(programs, _)| has(programs, word));
-            options = listed.map_or(options, |(_, options)| options);
-            previous = word;
-            rest = after;
-
-            let Some((value, after_value, is_quoted)) = start.map(read_value) else { continue };
-            let is_variable = word.len() > 2
-                && !word.contains(char::is_lowercase)
-                && after.strip_prefix('=').is_some_and(|value| !value.starts_with(' '));
-            let counts = source == PasswordSource::Command
-                || is_variable
-                || looks_like_password(value, is_quoted);
-            if counts && !is_reference(value) {
-                let end = line_start + line.len() - after_value.len();
-                found.push(end - value.len()..end);
-                rest = after_value;
-            }
-        }
-        line_start += line.len();
-    }
-    found
-}
-
-fn has(list: &str, word: &str) -> bool {
-    list.split(' ').any(|listed| listed == word)
-}
-
-/// Returns the text from the start of a secret's value, if `name` is that of a secret.
-fn start_after_name<'a>(previous: &str, name: &str, after: &'a str) -> Option<&'a str> {
-    let is_sql = name.eq_ignore_ascii_case("by") && previous.eq_ignore_ascii_case("identified");
-    if !is_sql && !is_secret_name(name) {
-        return None;
-    }
-
-    let after_name = after.trim_start_matches(['"', '\'', '\\', ']']).trim_start_matches(' ');
-    if let Some(value) = after_name.strip_prefix(['=', ':']) {
-        // `TOKEN= make` has no value, and `token::next` and `token == next` assign none.
-        let is_empty = after.starts_with("= ");
-        let value = value.trim_start_matches(' ');
-        let has_scheme = |scheme: &&str| {
-            value.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme))
-        };
-        let value = value.get(SCHEMES.into_iter().find(has_scheme).map_or(0, str::len)..)?;
-        return (!is_empty && !value.starts_with([':', '='])).then_some(value);
-    }
-
-    let value = after.strip_prefix(' ')?.trim_start_matches(' ');
-    let is_option = name.starts_with('-') && !name.starts_with("--no-");
-    let is_statement =
-        value.starts_with(['\'', '"', '\\']) && (is_sql || name.eq_ignore_ascii_case("password"));
-    let is_setting = has("config set setenv setx", previous);
-    ((is_option || is_statement || is_setting) && !value.starts_with('-')).then_some(value)
-}
-
-fn is_secret_name(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    // As in `DB_PASSWORD_2`.
-    let name = name.trim_end_matches(|sign: char| sign.is_ascii_digit() || sign == '_');
-    let joined = name.replace(['_', '-', '.'], "");
-    let mut words = name.rsplit(['_', '-', '.']);
-    let last = words.next().unwrap_or_default();
-    NAME_ENDINGS.split(' ').any(|ending| joined.ends_with(ending))
-        || (has(LAST_WORDS, last) && !has(ORDINARY_NAMES, &joined))
-        || (has("dev live prod production staging test", last)
-            && words.any(|word| has("pass password secret token", word)))
-}
-
-/// Splits a value from the text after it, and says whether it has quotes.
-fn read_value(text: &str) -> (&str, &str, bool) {
-    let quote = ["\\\"", "\"", "'", "$'"].into_iter().find(|quote| text.starts_with(quote));
-    let text = text.get(quote.map_or(0, str::len)..).unwrap_or_default();
-    let closing = quote.map(|quote| quote.trim_start_matches('$'));
-
-    let mut is_escaped = false;
-    let mut is_end = |&(at, sign): &(usize, char)| {
-        let rest = text.get(at..).unwrap_or_default();
-        let ends = match closing {
-            Some(closing) => rest.starts_with(closing),
-            None => sign.is_whitespace() || "\"'`;&|".contains(sign),
-        };
-        let ends = (ends && !is_escaped) || sign == '\n' || at >= VALUE_BYTES;
-        is_escaped = sign == '\\' && !is_escaped;
-        ends
-    };
-    let end = text.char_indices().find(&mut is_end).map_or(text.len(), |(at, _)| at);
-    let (value, after) = text.split_at(end);
-    (value, after, quote.is_some())
-}
-
-/// Whether a value only says where the password is, as `$PASSWORD` does.
-fn is_reference(value: &str) -> bool {
-    let is_variable = value.strip_prefix('$').is_some_and(|name| {
-        name.starts_with(['(', '{'])
-            || name.chars().all(|sign| sign.is_ascii_alphanumeric() || sign == '_')
-    });
-    value.is_empty()
-        || is_variable
-        || ["[redacted", "{{", "<"].iter().any(|start| value.starts_with(start))
-}
-
-fn looks_like_password(value: &str, is_quoted: bool) -> bool {
-    let has_digit = value.contains(|sign: char| sign.is_ascii_digit());
-    let is_code = value.contains(['(', '[', '<']) || value.contains("::");
-    value.len() >= 6
-        && if is_quoted { has_digit || !value.contains(' ') } else { has_digit && !is_code }
+fn start_of(slice: &str, text: &str) -> usize {
+    slice.as_ptr().addr() - text.as_ptr().addr()
 }
 
 #[cfg(test)]
 mod tests {
     use alloc::format;
 
-    use super::PasswordSource::{Command, Text};
     use super::*;
-
-    /// `§` stands for the password.
-    const COMMANDS: &[&str] = &[
-        "PGPASSWORD=§ psql -h db",
-        "cd a && export MYSQL_PWD=§; make",
-        "docker run -e DB_PASSWORD_PROD=§ -e PORT=80 shop",
-        "ssh db \"STRIPE_KEY=§ ./charge\"",
-        "$env:API_TOKEN = \"§\"",
-        "psql 'host=db password=§ user=shop'",
-        "java -Dspring.datasource.password=§ -jar a.jar",
-        "vault login --token § --no-print",
-        "keytool -storepass § -list",
-        "mysql -u root -p§ shop",
-        "sshpass -p § ssh db",
-        "docker login -u ada -p §",
-        "redis-cli -h db -a § ping",
-        "curl -u § https://shop.example",
-        "curl -H 'Authorization: Basic §' https://shop.example",
-        "curl -H \"X-Api-Key: §\" https://shop.example",
-        "curl -d '{\"user\": \"ada\", \"password\": \"§\"}' https://shop.example",
-        "curl -d \"{\\\"password\\\":\\\"§\\\"}\" https://shop.example",
-        "psql -c \"ALTER USER shop PASSWORD '§'\"",
-        "mysql -e \"CREATE USER shop IDENTIFIED BY '§'\"",
-        "echo § | docker login --password-stdin",
-        "aws configure set aws_secret_access_key §",
-        "openssl enc -d -k § -in a",
-    ];
+    use crate::secrets::{PrivateSettings, passwords_in_settings};
 
     #[test]
-    fn command_loses_its_password_and_nothing_else() {
-        for command in COMMANDS {
-            for (password, source) in
-                [("swordfish", Command), ("größer#22!", Command), ("hunter22", Text)]
-            {
-                let redacted = redact_passwords(&command.replace('§', password), source);
-                assert_eq!(redacted, command.replace('§', MARK));
-                assert_eq!(redact_passwords(&redacted, source), redacted);
-            }
-        }
-        for (quote, password) in [("'", "a b;c\"d"), ("\"", "a \\\" b'"), ("", "a\\ b")] {
-            let command = format!("PGPASSWORD={quote}{password}{quote} psql");
-            assert_eq!(Vec::from_iter(find_passwords(&command, Text)), [password]);
-        }
-    }
-
-    #[test]
-    fn ordinary_command_and_code_stay() {
-        for command in [
-            "PGPASSWORD=$PASSWORD psql -p 5432 --no-password shop",
-            "TOKEN=\"$(cat token)\" TOKEN= make",
-            "mysql -u root -p shop",
-            "mkdir -p a && sort --key 2 && BYPASS=1 cargo test token::next",
-            "rg password src",
-            "git commit -m 'Reset the password' -a",
+    fn every_reader_finds_the_password_of_every_address() {
+        for address in [
+            "postgres://shop:§@db.example/shop",
+            "https://maps.example/?api_key=§&v=2",
+            "https://9c1e7a4d4e9ba6c50d1f9e8b:§@errors.example/42",
+            "shop:§@tcp(db:3306)/shop",
+            "shop/§@db:1521/shop",
         ] {
-            assert_eq!(redact_passwords(command, Command), command);
+            let line = format!("url = {}", address.replace('§', "hunter22"));
+            for redacted in [redact::redact(&line), crate::output::clean(&line)] {
+                assert!(!redacted.contains("hunter22"), "{redacted}");
+            }
+            assert!(find_passwords(&line, PasswordSource::Text).contains(&"hunter22"), "{line}");
+            assert!(
+                passwords_in_settings("db.ini", line.as_bytes()).contains("hunter22"),
+                "{line}"
+            );
+            assert!(PrivateSettings::of_env_lines([&line]).parts.contains("hunter22"), "{line}");
         }
-        let code =
-            "let token = next(1);\nconnect(password=password)\ntoken: u64,\nThe token: it expired.";
-        assert_eq!(redact_passwords(code, Text), code);
     }
 }

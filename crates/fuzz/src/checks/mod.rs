@@ -6,16 +6,14 @@ mod json;
 mod scp_and_tau;
 mod tokens;
 mod transcripts;
-mod websocket;
 
 /// Panics if the input shows a bug. Returns whether the code under test accepted the input.
 pub(crate) type FuzzCheck = fn(&[u8]) -> bool;
 
-/// Every target, by the name of its corpus file.
-pub(crate) const TARGETS: [(&str, FuzzCheck); 11] = [
+/// Every target but the relay's private WebSocket codec, by the name of its corpus file.
+pub(crate) const TARGETS: [(&str, FuzzCheck); 10] = [
     ("json", json::strict),
     ("jcs", json::canonical),
-    ("websocket", websocket::codec),
     ("ipc", ipc::lines),
     ("ticket", tokens::ticket),
     ("jws", tokens::jws),

@@ -1,6 +1,6 @@
 //! Checks the readers of saved conversations, and of the question that selects a passage.
 
-use messaging_share::ShareHarness;
+use messaging_harness::table::ShareHarness;
 use messaging_transcripts::{CodeReference, Dialogue, PassageSize, PassageWords, SearchWords};
 
 pub(super) fn claude_code(input: &[u8]) -> bool {

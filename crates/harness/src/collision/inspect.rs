@@ -13,7 +13,7 @@ use messaging_ipc::shapes::{Edit, GitCommand};
 use super::git_command::RiskyGitCommand;
 use super::{IntendedFileChange, resolve_symlinks};
 use crate::workspace::GitCheckoutInfo;
-use messaging_worktree::git::{GitRunner, is_object_id};
+use messaging_git::{GitRunner, is_object_id};
 
 /// How long all commands of one inspection may take.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(1);

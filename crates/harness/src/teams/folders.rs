@@ -31,8 +31,7 @@ impl TeamTable {
             return Some(self.of_folder(&folder));
         }
         let of_worker = folder.ancestors().find_map(|root| {
-            let main =
-                messaging_worktree::checkout_of(root.parent()?).filter(|main| main.is_dir())?;
+            let main = messaging_git::checkout_of(root.parent()?).filter(|main| main.is_dir())?;
             Some(self.of_folder(&rebase(&folder, root, &main)))
         });
         // A repository of the whole home folder, as for dotfiles, says nothing about a project in it.

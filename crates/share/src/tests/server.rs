@@ -297,7 +297,7 @@ fn passwords_in_urls_are_redacted_and_other_urls_stay() {
     for (url, _) in secret {
         assert!(lines.contains(&url.replace('*', "[redacted password]")), "{url}: {lines}");
     }
-    assert_eq!(crate::redact::url_passwords(&lines), lines);
+    assert_eq!(messaging_core::secrets::redact_addresses(&lines), lines);
     assert_eq!(server.search("hunter"), "No matches.");
     assert_eq!(server.read("src/harmless"), format!("1: {harmless}\n"));
 }

@@ -1,7 +1,7 @@
 //! Takes the steps that `doctor` and the errors name, and then checks that the team works.
 
-use messaging_actions::team_repair::TeamRepair;
 use messaging_ipc::shapes::DaemonStatus;
+use messaging_ipc::shapes::TeamRepair;
 use serde_json::{Value, json};
 
 use super::{HostingSim, MINUTE_MS, PEOPLE, REMOVABLE};

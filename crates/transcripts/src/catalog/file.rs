@@ -8,7 +8,7 @@ use std::time::UNIX_EPOCH;
 
 use memchr::memmem::Finder;
 use messaging_core::time::Ms;
-use messaging_share::ShareHarness;
+use messaging_harness::table::ShareHarness;
 use serde::Deserialize;
 use serde_json::Value;
 

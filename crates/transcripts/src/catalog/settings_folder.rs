@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use messaging_harness::provider::{HOME, Variables};
 use messaging_harness::setup::SettingsBackup;
+use messaging_harness::table::ShareHarness;
 use messaging_runtime::files;
-use messaging_share::ShareHarness;
 
 /// The folder with one account's settings and conversations.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::io::Read;
 use std::ops::ControlFlow;
 
 use messaging_core::time::Ms;
-use messaging_share::ShareHarness;
+use messaging_harness::table::ShareHarness;
 
 use super::{Dialogue, DialogueEntry, EntryKind};
 use crate::handoff::collector::HandoffCollector;

@@ -1,7 +1,7 @@
 //! Splits an entry into paragraphs of plain text. The agent writes Markdown, and a list stays a list.
 //! Spec: §11 "Answers"
 
-use messaging_share::redact_secrets;
+use messaging_core::secrets;
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use super::{DialogueEntry, EntryKind};
@@ -61,7 +61,7 @@ pub(super) fn to_plain_text(entry: &DialogueEntry) -> String {
 }
 
 fn split_whole(entry: &DialogueEntry) -> Vec<Paragraph> {
-    let text = redact_secrets(&entry.text.replace("\r\n", "\n")).replace('\t', "    ");
+    let text = secrets::redact(&entry.text.replace("\r\n", "\n")).replace('\t', "    ");
     // People rarely mean Markdown, and it would swallow the underscores of `__init__`.
     if !matches!(entry.kind, EntryKind::Agent | EntryKind::Question | EntryKind::Plan) {
         let blocks = text
@@ -170,7 +170,7 @@ impl MarkdownWriter {
         let kind = std::mem::take(&mut self.kind);
         if !text.trim().is_empty() {
             // Markdown can spell a key with escapes or emphasis.
-            let text = redact_secrets(text.trim_end());
+            let text = secrets::redact(text.trim_end());
             self.paragraphs.push(Paragraph {
                 text,
                 kind,

@@ -5,7 +5,6 @@ use std::path::{MAIN_SEPARATOR, Path, PathBuf};
 
 use messaging_core::output;
 use messaging_core::secrets::{PasswordSource, redact_passwords};
-use messaging_share::redact_secrets;
 
 use super::TestOutput;
 use crate::records::{TranscriptEvent, TurnId};
@@ -48,8 +47,10 @@ impl HandoffCollector {
                 }
                 // The status of a pipe is that of its filter, and would say that a failed test has passed.
                 run.exit_status.take_if(|_| run.text.contains(" | "));
-                let line = redact_secrets(run.text.lines().next().unwrap_or_default());
-                let line = redact_passwords(&line, PasswordSource::Command);
+                let line = redact_passwords(
+                    run.text.lines().next().unwrap_or_default(),
+                    PasswordSource::Command,
+                );
                 let command = line.chars().take(COMMAND_CHARS).collect();
                 self.tests.pop_if(|(last, _)| *last == turn);
                 self.tests.push((turn, TestOutput { command, output: end_of(&run.output) }));
@@ -118,7 +119,7 @@ fn end_of(printed: &str) -> String {
 /// Returns the lines of a test's output that are sent, without secrets.
 pub(super) fn last_lines(printed: &str) -> String {
     // Secrets go before the cut, because half of a key would no longer be recognised.
-    let text = redact_secrets(&output::clean(printed));
+    let text = output::clean(printed);
     let lines: Vec<_> = output::tail(text.trim_end(), OUTPUT_BYTES).lines().collect();
     lines[lines.len().saturating_sub(OUTPUT_LINES)..].join("\n")
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
+use messaging_harness::table::ShareHarness::{self, ClaudeCode, Codex};
 use messaging_worktree::repository::Repository;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Records one change of one line in each way that an agent can make it.
 
+use messaging_harness::table::ShareHarness::{self, ClaudeCode, Codex};
 use messaging_runtime::program::quoted;
-use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
 use serde_json::{Value, json};
 
 use super::{claude_call, codex_call, codex_item};

@@ -1,6 +1,6 @@
 //! Builds random histories whose writers are known, and asks about every line.
 
-use messaging_share::ShareHarness::ClaudeCode;
+use messaging_harness::table::ShareHarness::ClaudeCode;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};

@@ -1,6 +1,6 @@
 //! What a handoff takes from a conversation.
 
-use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
+use messaging_harness::table::ShareHarness::{self, ClaudeCode, Codex};
 use serde_json::{Value, json};
 
 use super::computer::ComputerFixture;

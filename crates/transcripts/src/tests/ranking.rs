@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use messaging_share::ShareHarness::{self, ClaudeCode, Codex};
+use messaging_harness::table::ShareHarness::{self, ClaudeCode, Codex};
 use serde_json::{Value, json};
 
 use super::computer::ComputerFixture;

@@ -3,7 +3,7 @@
 use std::io::Read as _;
 
 use messaging_harness::note::NUDGE;
-use messaging_share::ShareHarness::{ClaudeCode, Codex};
+use messaging_harness::table::ShareHarness::{ClaudeCode, Codex};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;

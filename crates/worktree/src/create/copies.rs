@@ -11,7 +11,6 @@ use messaging_runtime::files::{self, IoResultExt as _};
 
 #[cfg(unix)]
 use crate::create::links;
-use crate::create::location;
 use crate::git::GitRunner;
 
 /// The file whose patterns select the untracked files to copy.
@@ -34,7 +33,7 @@ pub(crate) fn included_files(checkout: &GitRunner<'_>) -> io::Result<Vec<String>
         ["ls-files", "-z", "--others", "--ignored", "--exclude-from"].map(OsStr::new);
     let mut names =
         checkout.list(ls_files_args.into_iter().chain([patterns.path().as_os_str()]))?;
-    names.retain(|name| !location::is_among_worktrees(Path::new(name)));
+    names.retain(|name| !crate::git::is_among_worktrees(Path::new(name)));
     Ok(names)
 }
 

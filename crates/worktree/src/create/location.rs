@@ -28,21 +28,6 @@ pub(crate) fn sibling_folder(checkout: &Path) -> PathBuf {
     path.into()
 }
 
-/// Returns the checkout whose worktrees a folder holds, judging by its name.
-#[must_use]
-pub fn checkout_of(folder: &Path) -> Option<PathBuf> {
-    match folder.file_name()?.to_str()?.strip_suffix(FOLDER)? {
-        "" => folder.parent().map(Path::to_owned),
-        name => Some(folder.with_file_name(name)),
-    }
-}
-
-/// Whether a path is in a folder of worktrees, judging by its name.
-#[must_use]
-pub fn is_among_worktrees(path: &Path) -> bool {
-    path.iter().any(|name| name.as_encoded_bytes().ends_with(FOLDER.as_bytes()))
-}
-
 /// Returns the folder for a checkout's new worktrees, and why it is not the one beside the checkout.
 pub(crate) fn choose_folder(checkout: &GitCheckout) -> (PathBuf, Option<&'static str>) {
     let data_dir = data_folder();

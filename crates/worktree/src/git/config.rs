@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 use messaging_runtime::files;
 
-use crate::create::location;
 use crate::git::checkout::GitCheckout;
 use crate::git::{self, GitProgramSettings};
 use crate::merge::scripts;
@@ -74,7 +73,7 @@ impl GitConfig {
     pub(crate) fn is_untrusted(&self, setting: &GitSetting, checkout: &GitCheckout) -> bool {
         let mut files = setting.file.iter().flat_map(|file| self.with_includers(file));
         setting.is_of_worktree
-            || location::is_among_worktrees(Path::new(&setting.value))
+            || crate::git::is_among_worktrees(Path::new(&setting.value))
             || files.any(|file| is_worker_writable(&file, checkout))
     }
 
@@ -280,7 +279,7 @@ pub(crate) fn is_worker_writable(file: &Path, checkout: &GitCheckout) -> bool {
     scripts::symlink_chain(file).iter().any(|step| {
         let is_protected =
             *step == git_dir.join("config") || step.starts_with(git_dir.join("hooks"));
-        location::is_among_worktrees(step) || (step.starts_with(git_dir) && !is_protected)
+        crate::git::is_among_worktrees(step) || (step.starts_with(git_dir) && !is_protected)
     })
 }
 

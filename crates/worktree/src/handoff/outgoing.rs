@@ -6,6 +6,8 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use messaging_core::secrets::is_env_file;
+
 use super::{BundleContents, BundledCommits, BundledFile};
 use crate::create::source_checkout;
 use crate::git::attributes::TreeAttributes;
@@ -18,7 +20,6 @@ use crate::merge::snapshot::{self, UnstagedFiles};
 use crate::merge::{conflicts, warnings};
 use crate::push::leaks::{PublishedText, SearchGaps};
 use crate::push::private_lines::PrivateLines;
-use crate::push::private_settings::is_env_file;
 use crate::{PushFinding, WorktreeRegistry};
 
 /// What decides which files go into a bundle.

@@ -11,9 +11,7 @@ use crate::git::GitRunner;
 use crate::git::changes::GitFileChange;
 use crate::merge::warnings;
 use crate::push::leaks::{PublishedText, SearchGaps};
-use crate::push::passwords;
 use crate::push::private_lines::PrivateLines;
-use crate::push::private_settings::{is_env_file, url_password};
 
 /// The start of the sentence about such files.
 pub(crate) const HIDDEN_SECRET: &str =
@@ -51,14 +49,13 @@ impl HiddenLines {
 }
 
 fn find_passwords(name: &str, bytes: &[u8]) -> BTreeSet<String> {
-    let text = passwords::searchable_text(bytes);
-    let source = if is_env_file(name) { PasswordSource::Command } else { PasswordSource::Text };
-    let urls = text.split([' ', '\n', '"', '\'']).filter_map(url_password);
-    let in_urls = urls.filter(|word| !word.contains(['/', '$', '{']));
+    let text = secrets::searchable_text(bytes);
+    let source =
+        if secrets::is_env_file(name) { PasswordSource::Command } else { PasswordSource::Text };
     let mut found: BTreeSet<_> =
-        secrets::find_passwords(&text, source).chain(in_urls).map(str::to_owned).collect();
-    if passwords::is_settings_file(name) {
-        found.extend(passwords::read(name, bytes));
+        secrets::find_passwords(&text, source).into_iter().map(str::to_owned).collect();
+    if secrets::is_settings_file(name) {
+        found.extend(secrets::passwords_in_settings(name, bytes));
     }
     found
 }

@@ -6,13 +6,14 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::PathBuf;
 
+use messaging_core::secrets::{self, PrivateSettings, is_env_file};
+
 use crate::git::GitRunner;
 use crate::git::changes::GitFileChange;
 use crate::git::checkout::GitCheckout;
 use crate::merge::added_lines::{self, normalized};
 use crate::push::leaks::{PublishedText, SearchGaps};
-use crate::push::private_settings::{PrivateSettings, is_env_file};
-use crate::push::{passwords, untracked_files};
+use crate::push::untracked_files;
 
 /// The least text that counts as a copy of most lines.
 const LEAST_COPIED_BYTES: usize = 12;
@@ -146,11 +147,14 @@ impl PrivateLines {
         published: &PublishedText,
     ) -> Vec<Self> {
         let mut groups = Vec::new();
-        if passwords::is_settings_file(name) {
-            groups.push((passwords::read(name, &lines.join(&b'\n')), MatchRule::AnyPart));
+        if secrets::is_settings_file(name) {
+            groups.push((
+                secrets::passwords_in_settings(name, &lines.join(&b'\n')),
+                MatchRule::AnyPart,
+            ));
         }
         if counts_each_line {
-            let PrivateSettings { lines, parts } = PrivateSettings::read(name, &lines.join(&b'\n'));
+            let PrivateSettings { lines, parts } = read_settings(name, &lines.join(&b'\n'));
             groups.extend([(parts, MatchRule::AnyPart), (lines, MatchRule::AnyLine)]);
         }
         groups
@@ -189,6 +193,17 @@ impl PrivateLines {
     }
 }
 
+fn read_settings(path: &str, bytes: &[u8]) -> PrivateSettings {
+    if is_env_file(path) {
+        let text = secrets::searchable_text(bytes);
+        PrivateSettings::of_env_lines(significant_lines(
+            text.split(['\n', '\r']).map(str::as_bytes),
+        ))
+    } else {
+        PrivateSettings::of_lines(significant_lines(added_lines::lines(bytes)))
+    }
+}
+
 /// Normalizes lines, and keeps those that [say something](is_significant).
 pub(crate) fn significant_lines<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -> BTreeSet<String> {
     lines.into_iter().map(normalized).filter(|line| is_significant(line)).collect()
@@ -198,4 +213,24 @@ pub(crate) fn significant_lines<'a>(lines: impl IntoIterator<Item = &'a [u8]>) -
 fn is_significant(line: &str) -> bool {
     let is_shebang = line.strip_prefix("#!").is_some_and(|rest| rest.trim_start().starts_with('/'));
     !is_shebang && line.chars().filter(|character| character.is_alphanumeric()).nth(2).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_env_file_is_read_however_it_was_saved() {
+        let text = "# Database\nDB_PASSWORD=größer22\nPORT=3000\n";
+        let marked = format!("\u{feff}{text}");
+        for bytes in [
+            text.replace('\n', "\r\n").into_bytes(),
+            text.replace('\n', "\r").into_bytes(),
+            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            marked.into_bytes(),
+        ] {
+            let settings = read_settings(".env", &bytes);
+            assert_eq!(Vec::from_iter(settings.lines), ["DB_PASSWORD=größer22"]);
+        }
+    }
 }

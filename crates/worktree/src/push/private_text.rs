@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::path::Path;
 use std::{fs, io};
 
+use messaging_core::secrets::is_env_file;
+
 use crate::create::copies;
 use crate::git::changes::{self, GitTreeEntry};
 use crate::git::reflog;
@@ -15,7 +17,6 @@ use crate::merge::history::{self, CommitText, WorkerCommit};
 use crate::push::destination::PushRemotes;
 use crate::push::leaks::{PublishedText, SearchGaps};
 use crate::push::private_lines::{MatchRule, PrivateLines, significant_lines};
-use crate::push::private_settings::is_env_file;
 use crate::push::untracked_files::is_package;
 use crate::records::WorktreeRecordFile;
 use crate::{BRANCH_PREFIX, LockedWorktree, MergePlan, Worktree};

@@ -8,6 +8,8 @@ use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use messaging_core::secrets::is_env_file;
+
 use crate::git::changes::{self, GitFileChange, GitTreeEntry};
 use crate::git::checkout::{GitCheckout, read_text};
 use crate::git::config::GitConfig;
@@ -16,7 +18,6 @@ use crate::merge::added_lines;
 use crate::push::leaks::{PublishedText, SearchGaps};
 use crate::push::lfs_copies;
 use crate::push::private_lines::{MatchRule, PrivateLines};
-use crate::push::private_settings::is_env_file;
 use crate::push::untracked_files::{self, is_package};
 use crate::worktrees::list_folder;
 use crate::{MergePlan, is_among_worktrees};

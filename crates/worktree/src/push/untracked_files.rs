@@ -6,12 +6,13 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use messaging_core::secrets::is_env_file;
+
 use crate::git::checkout::GitCheckout;
 use crate::git::{GitRunner, nul_terminated, path_from_bytes};
 use crate::is_among_worktrees;
 use crate::merge::stage::LINKED;
 use crate::push::leaks::SearchGaps;
-use crate::push::private_settings::is_env_file;
 
 /// How many entries of untracked folders are listed.
 const MOST_LISTED_ENTRIES: usize = 100_000;

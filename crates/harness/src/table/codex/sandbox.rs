@@ -12,7 +12,7 @@ use toml_edit::{DocumentMut, InlineTable, Item, Value};
 use crate::read_rules::ReadDenial;
 use crate::settings::UserSettingsDirs;
 use crate::table::WorkerLaunchContext;
-use messaging_worktree::git::GitRunner;
+use messaging_git::GitRunner;
 
 const PROFILE: &str = "messaging-worker";
 const WORKSPACE_WRITE: &str = "sandbox_workspace_write";

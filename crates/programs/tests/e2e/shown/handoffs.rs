@@ -151,11 +151,19 @@ fn each_text_of_a_handoff_that_arrives_was_shown_or_named() {
         let check = |screen: &str, text: &str| {
             assert!(screen.contains(text), "seed {seed}: {text}: {shown}")
         };
-        words.iter().for_each(|word| check(&shown, word));
-        log("--format=%s --skip=1").lines().for_each(|subject| check(commits, subject));
-        log("--format= --name-only").lines().for_each(|name| check(named, name));
+        for word in &words {
+            check(&shown, word);
+        }
+        for subject in log("--format=%s --skip=1").lines() {
+            check(commits, subject);
+        }
+        for name in log("--format= --name-only").lines() {
+            check(named, name);
+        }
         let left_names = if is_agent { &[".env"][..] } else { &[".env", "left/", "own/"] };
-        left_names.iter().for_each(|name| check(left, name));
+        for name in left_names {
+            check(left, name);
+        }
         assert!(named.rfind(" new ") < named.find(" history "), "seed {seed}: {named}");
     }
 }

@@ -6,11 +6,11 @@ use std::{fs, io};
 
 use messaging_runtime::files;
 
-use super::SETTINGS;
+use crate::runner::SETTINGS;
 
 /// Creates a git folder for our own commands, without hooks. `head` is the text of its `HEAD`, and
 /// `any_id` shows the repository's hash function.
-pub(crate) fn write_git_dir<'a>(
+pub fn write_git_dir<'a>(
     folder: &Path,
     head: &str,
     any_id: &str,
@@ -25,7 +25,7 @@ pub(crate) fn write_git_dir<'a>(
 }
 
 /// Does the same as [`write_git_dir`], and adds none of our settings.
-pub(crate) fn write_plain_git_dir<'a>(
+pub fn write_plain_git_dir<'a>(
     folder: &Path,
     head: &str,
     any_id: &str,
@@ -64,7 +64,7 @@ fn config_lines(key: &str, value: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::git::GitRunner;
+    use crate::GitRunner;
 
     #[test]
     fn git_reads_back_every_key_and_value() {

@@ -1,32 +1,32 @@
-//! Redacts the passwords in database addresses that are not URLs: those of Go's MySQL driver and of Oracle.
-//! Spec: §11 "Shares"
+//! Finds the passwords in database addresses that are not URLs: those of Go's MySQL driver and of Oracle.
+//! Spec: §8.7
 
-use crate::redact::{PASSWORD, is_placeholder};
+use alloc::vec::Vec;
+
+use super::values::is_placeholder;
 
 const MYSQL_NETWORKS: &[&str] = &["cloudsql(", "tcp(", "tcp4(", "tcp6(", "unix("];
 /// The words that mark `user/password@alias` in their line as Oracle's.
 const ORACLE_WORDS: &[&str] = &["expdp ", "impdp ", "oracle", "sqlldr ", "sqlplus "];
 
-/// Redacts `user:PASSWORD@tcp(host)/db` and `user/PASSWORD@host:1521/service`.
-pub(crate) fn redact(text: &str) -> String {
-    let mut output = String::with_capacity(text.len());
-    for line in text.split_inclusive('\n') {
-        if !line.contains('@') {
-            output += line;
-            continue;
-        }
-
+/// Lists the passwords in `user:PASSWORD@tcp(host)/db` and `user/PASSWORD@host:1521/service`.
+pub(super) fn find(text: &str) -> Vec<&str> {
+    let mut found = Vec::new();
+    if !text.contains('@') {
+        return found;
+    }
+    for line in text.split_inclusive('\n').filter(|line| line.contains('@')) {
         let lowercase = line.to_ascii_lowercase();
         let names_oracle = ORACLE_WORDS.iter().any(|word| lowercase.contains(word));
         for word in line.split_inclusive(char::is_whitespace) {
-            redact_word(word, names_oracle, &mut output);
+            find_in_word(word, names_oracle, &mut found);
         }
     }
-    output
+    found
 }
 
-fn redact_word(word: &str, names_oracle: bool, output: &mut String) {
-    let mut copied = 0;
+fn find_in_word<'a>(word: &'a str, names_oracle: bool, found: &mut Vec<&'a str>) {
+    let mut start = 0;
     for (at, _) in word.match_indices('@') {
         let address = word[at + 1..].split_inclusive(['@', '"', '\'']).next().unwrap_or_default();
         if word[at + 1 + address.len()..].starts_with('@') {
@@ -35,14 +35,9 @@ fn redact_word(word: &str, names_oracle: bool, output: &mut String) {
         }
         let Some(separator) = password_separator(address, names_oracle) else { continue };
 
-        let before = &word[copied..at];
-        match find_password(before, separator) {
-            Some(password) => output.extend([&before[..before.len() - password.len()], PASSWORD]),
-            None => *output += before,
-        }
-        copied = at;
+        found.extend(find_password(&word[start..at], separator));
+        start = at;
     }
-    *output += &word[copied..];
 }
 
 /// Returns the character between the user and the password, if the text after an `@` is a database's.

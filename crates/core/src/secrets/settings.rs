@@ -5,54 +5,29 @@
 //! the edited lines of a file. These formats also hold ordinary data, such as translations and
 //! checksums, so fewer names and values count than in an `.env` file.
 
-use std::collections::BTreeSet;
+use alloc::borrow::ToOwned as _;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
+use alloc::{format, vec};
 
-use messaging_core::input;
+use super::names::{self, ends_with_any, has};
+use super::passwords::find_in_addresses;
+use super::values::{is_distinctive, is_key_file, is_mixed_alphanumeric, looks_random};
+use crate::input;
 
-use crate::push::private_settings::{
-    MOST_PART_BYTES, ends_with_any, is_distinctive, is_key_file, is_mixed_alphanumeric,
-    looks_random, url_password,
-};
-
+/// The longest text that is searched for within lines.
+pub const MOST_PART_BYTES: usize = 1_000;
 /// The endings of files, which also count before another one, as in `db.json.bak`.
 const FORMATS: &str = "cfg cnf conf hcl ini json json5 jsonc npmrc pgpass \
     properties pypirc s3cfg terraformrc tfstate tfvars toml xml yaml yarnrc yml";
-/// The ends of the names of secrets, without their punctuation.
-const SECRET_ENDINGS: &[&str] = &[
-    "accesskey",
-    "apikey",
-    "auth",
-    "encryptionkey",
-    "masterkey",
-    "pass",
-    "passphrase",
-    "passwd",
-    "password",
-    "privatekey",
-    "pwd",
-    "secret",
-    "secretkey",
-    "secretkeybase",
-    "signingkey",
-    "token",
-];
+/// The ends of the names that hold a secret in these files, besides those that do so anywhere.
+const SECRET_ENDINGS: &str = "auth pass pwd";
 /// The ends of the names of lists of secrets.
-const LIST_ENDINGS: &[&str] = &["apikeys", "passwords", "tokens"];
+const LIST_ENDINGS: &str = "apikeys passwords tokens";
 /// The ends of names that say where a secret is, or how it is checked.
-const DESCRIPTION_ENDINGS: &[&str] = &[
-    "algorithm",
-    "arn",
-    "dir",
-    "encoder",
-    "encryption",
-    "file",
-    "id",
-    "name",
-    "path",
-    "ref",
-    "uri",
-    "url",
-];
+const DESCRIPTION_ENDINGS: &str =
+    "algorithm arn dir encoder encryption file id name path ref uri url";
 const REFERENCE_STARTS: &[&str] =
     &["${", "$(", "{{", "%(", "data.", "env(", "env.", "local.", "module.", "process.env.", "var."];
 const PLACEHOLDER_WORDS: &[&str] =
@@ -61,30 +36,34 @@ const FIELD_ENDS: &str = ",;&}\"'";
 const QUOTES: [char; 2] = ['"', '\''];
 const BLANKS: [char; 2] = [' ', '\t'];
 
-pub(crate) fn is_settings_file(path: &str) -> bool {
+/// Whether a file has one of these formats, judging by its name.
+#[must_use]
+pub fn is_settings_file(path: &str) -> bool {
     let name = path.rsplit(['/', '\\']).next().unwrap_or(path).to_lowercase();
     let mut endings = name.trim_end_matches('~').split('.').skip(1);
-    ends_with_any(&name, &["config", "credentials", "netrc", "secrets"])
-        || endings.any(|ending| FORMATS.split(' ').any(|format| format == ending))
+    ends_with_any(&name, "config credentials netrc secrets")
+        || endings.any(|ending| has(FORMATS, ending))
 }
 
 /// Decodes a file for a search. The end of a file in UTF-16 is also read as UTF-8, because a shell may have appended it.
-pub(crate) fn searchable_text(bytes: &[u8]) -> String {
+#[must_use]
+pub fn searchable_text(bytes: &[u8]) -> String {
     let (text, _) = input::lossy_text(bytes);
     match bytes.iter().rposition(|byte| *byte == 0) {
         Some(last_nul) if input::has_byte_order_mark(bytes) => {
-            format!("{text}\n{}", String::from_utf8_lossy(&bytes[last_nul + 1..]))
+            format!("{text}\n{}", String::from_utf8_lossy(bytes.split_at(last_nul + 1).1))
         }
         _ => text.into_owned(),
     }
 }
 
 /// Returns the passwords of a file, each as it is written and without its escapes.
-pub(crate) fn read(path: &str, bytes: &[u8]) -> BTreeSet<String> {
+#[must_use]
+pub fn passwords_in_settings(path: &str, bytes: &[u8]) -> BTreeSet<String> {
     let text = searchable_text(bytes);
     // A later piece of a large file in UTF-16 has no byte-order mark.
     let text = text.replace('\r', "\n").replace('\0', "");
-    let mut values = Vec::new();
+    let mut values = Vec::from_iter(find_in_addresses(&text));
 
     let ends_name = |character: char| !character.is_alphanumeric() && !"_-.".contains(character);
     let mut start = 0;
@@ -94,10 +73,9 @@ pub(crate) fn read(path: &str, bytes: &[u8]) -> BTreeSet<String> {
         start = end + separator.len();
 
         if rest.starts_with("://") {
-            // The `@` of `host:4873/npm/@scope` is in the path.
-            let password = url_password(before_any(rest, " \n\"'<"));
-            values.extend(password.filter(|password| !password.contains('/')));
-        } else if ends_with_any(&name, SECRET_ENDINGS) {
+            continue;
+        }
+        if names::is_secret(&name) || ends_with_any(&name, SECRET_ENDINGS) {
             values.extend(values_after_name(rest));
         } else if ends_with_any(&name, LIST_ENDINGS) {
             values.extend(values_below_name(rest).filter(|value| is_mixed_alphanumeric(value)));
@@ -291,7 +269,7 @@ mod tests {
             for name in ["db_password_prod", "SECRET_2", "passwdOld"] {
                 let text = template.replace("NAME", name).replace('§', "Yk29vbnQ1zzT");
                 for bytes in saved_forms(&text) {
-                    let found = read(path, &bytes);
+                    let found = passwords_in_settings(path, &bytes);
                     assert!(
                         found.contains("Yk29vbnQ1zzT") && !found.contains("db1a2b3c"),
                         "{text}: {found:?}"
@@ -300,7 +278,11 @@ mod tests {
             }
         }
         assert!(
-            read("pod.yaml", b"secretName: shop2024tls\npassword_file: run2secrets\n").is_empty()
+            passwords_in_settings(
+                "pod.yaml",
+                b"secretName: shop2024tls\npassword_file: run2secrets\n"
+            )
+            .is_empty()
         );
     }
 
@@ -312,7 +294,7 @@ mod tests {
                 for password in ["hunter22", "größer#22!", "p@ss:w0rd", "c2hvcDpodW50ZXI="] {
                     let text = template.replace("NAME", name).replace('§', password);
                     for bytes in saved_forms(&text) {
-                        let found = read(path, &bytes);
+                        let found = passwords_in_settings(path, &bytes);
                         assert!(found.contains(password), "{text}: {found:?}");
                         assert!(
                             found.iter().all(|one| one.contains(password)),
@@ -337,13 +319,13 @@ mod tests {
                 ("next-auth", "^5.0.0-beta.4"),
             ] {
                 let text = template.replace("NAME", name).replace('§', value);
-                assert_eq!(read(path, text.as_bytes()), BTreeSet::new(), "{text}");
+                assert_eq!(passwords_in_settings(path, text.as_bytes()), BTreeSet::new(), "{text}");
             }
         }
 
         let data =
             br#"{"key": "checkout.title", "author": "shop2024", "sha": "9c1e7a4d4e9ba6c50d1f"}"#;
-        assert_eq!(read("data.json", data), BTreeSet::new());
+        assert_eq!(passwords_in_settings("data.json", data), BTreeSet::new());
     }
 
     #[test]
@@ -356,7 +338,7 @@ mod tests {
             ("password: correct horse battery", "correct horse battery"),
             ("maps_key: 9fK2mQ7xT4bN8cV1zR5d", "9fK2mQ7xT4bN8cV1zR5d"),
         ] {
-            assert!(read("db.conf", text.as_bytes()).contains(password), "{text}");
+            assert!(passwords_in_settings("db.conf", text.as_bytes()).contains(password), "{text}");
         }
     }
 }

@@ -12,7 +12,7 @@ use std::{env, io};
 
 use messaging_runtime::{files, program};
 
-use crate::create::location;
+use crate::is_among_worktrees;
 
 /// The variables besides `PATH` that list folders with code.
 const LIBRARY_PATHS: [&str; 7] = [
@@ -33,7 +33,7 @@ pub fn set_git_path(path: OsString) {
 }
 
 /// Returns the person's whole `PATH`, for the programs that they have confirmed.
-pub(crate) fn user_search_path() -> OsString {
+pub fn user_search_path() -> OsString {
     PATH.get().cloned().or_else(|| env::var_os("PATH")).unwrap_or_else(|| "/usr/bin:/bin".into())
 }
 
@@ -66,8 +66,8 @@ pub fn trusted_folders(list: &OsStr) -> OsString {
     let is_trusted = |folder: &PathBuf| {
         folder.is_absolute()
             && !folder.starts_with("/proc")
-            && !location::is_among_worktrees(folder)
-            && !location::is_among_worktrees(&files::destination(folder))
+            && !is_among_worktrees(folder)
+            && !is_among_worktrees(&files::destination(folder))
     };
     env::join_paths(env::split_paths(list).filter(is_trusted)).unwrap_or_default()
 }

@@ -1,89 +1,32 @@
 //! Tells the secrets in a file of settings from the lines that any project could have.
 //! Spec: §11 "Workers"
 
-use std::collections::BTreeSet;
+use alloc::borrow::ToOwned as _;
+use alloc::collections::BTreeSet;
+use alloc::format;
+use alloc::string::String;
 
-use crate::merge::added_lines;
-use crate::push::private_lines::significant_lines;
+use super::names::{self, ends_with_any, has, suggests_secret};
+use super::passwords::find_in_addresses;
+use super::settings::MOST_PART_BYTES;
+use super::values::{is_distinctive, is_key_file, looks_random};
 
-/// The longest text that is searched for within lines.
-pub(crate) const MOST_PART_BYTES: usize = 1_000;
-/// The parts of a name that suggest a secret.
-const SECRET_NAMES: &[&str] =
-    &["_pin", "auth", "credential", "key", "pass", "pwd", "salt", "secret", "token"];
-/// The words that have such a part by chance.
-const HARMLESS_WORDS: &[&str] = &[
-    "author",
-    "authority",
-    "authors",
-    "bypass",
-    "compass",
-    "keyboard",
-    "keycloak",
-    "keyspace",
-    "keyword",
-    "keywords",
-    "passenger",
-    "ping",
-    "tokenizer",
-];
-/// The ends of names, and then of values, that say where a secret is kept or used.
-const LOCATION_NAMES: &[&str] = &[
-    "_audience",
-    "_dir",
-    "_domain",
-    "_endpoint",
-    "_file",
-    "_host",
-    "_issuer",
-    "_path",
-    "_scope",
-    "_scopes",
-    "_uri",
-    "_url",
-];
-const KEY_FILE_ENDINGS: &[&str] =
-    &[".crt", ".jks", ".json", ".p12", ".p8", ".pem", ".pfx", ".pub", ".yaml", ".yml"];
+/// The ends of names that say where a secret is kept or used.
+const LOCATION_NAMES: &str =
+    "_audience _dir _domain _endpoint _file _host _issuer _path _scope _scopes _uri _url";
 /// The ends of names that only describe a secret, as in `AUTH_HEADER`.
-const DESCRIBING_NAMES: &[&str] = &[
-    "algorithm",
-    "backend",
-    "expiry",
-    "field",
-    "header",
-    "length",
-    "method",
-    "mode",
-    "_name",
-    "prefix",
-    "provider",
-    "scheme",
-    "strategy",
-    "ttl",
-    "type",
-];
-const ORDINARY_VALUES: &[&str] = &[
-    "",
-    "[",
-    "{",
-    "0.0.0.0",
-    "authorization",
-    "bearer",
-    "debug",
-    "development",
-    "false",
-    "info",
-    "production",
-    "test",
-    "true",
-];
+const DESCRIBING_NAMES: &str = "algorithm backend expiry field header length method mode _name prefix provider scheme \
+    strategy ttl type";
+const ORDINARY_VALUES: &str =
+    "[ { 0.0.0.0 authorization bearer debug development false info production test true";
 
 /// The text of a file of settings that must not be published.
 #[derive(Default)]
-pub(crate) struct PrivateSettings {
-    pub(crate) lines: BTreeSet<String>,
+pub struct PrivateSettings {
+    /// The lines that count only when they are whole.
+    pub lines: BTreeSet<String>,
     /// The secrets and assignments, which also count inside another line.
-    pub(crate) parts: BTreeSet<String>,
+    pub parts: BTreeSet<String>,
 }
 
 /// A line such as `NAME=value` or `"name": "value",`.
@@ -94,12 +37,11 @@ struct SettingLine<'a> {
 }
 
 /// Whether a path has a name such as `.env.local`, `prod.env` or `prod.env.old`, but not `app.env.ts`.
-pub(crate) fn is_env_file(path: &str) -> bool {
+#[must_use]
+pub fn is_env_file(path: &str) -> bool {
     const MARKS: &[&str] = &[".env", ".dev.vars", ".flaskenv"];
-    const SOURCE_ENDINGS: &[&str] = &[
-        ".cjs", ".cs", ".dart", ".go", ".html", ".js", ".jsx", ".map", ".md", ".mjs", ".php",
-        ".py", ".rb", ".rs", ".ts", ".tsx",
-    ];
+    const SOURCE_ENDINGS: &str =
+        ".cjs .cs .dart .go .html .js .jsx .map .md .mjs .php .py .rb .rs .ts .tsx";
     let name = path.rsplit(['/', '\\']).next().unwrap_or(path).to_lowercase();
     let mut suffixes = MARKS.iter().flat_map(|mark| name.split(*mark).skip(1));
     name.starts_with(".env")
@@ -108,24 +50,22 @@ pub(crate) fn is_env_file(path: &str) -> bool {
         })
 }
 
-pub(crate) fn ends_with_any(text: &str, endings: &[&str]) -> bool {
-    endings.iter().any(|ending| text.ends_with(ending))
-}
-
 impl PrivateSettings {
-    pub(crate) fn read(path: &str, text: &[u8]) -> Self {
-        let mut settings = Self::default();
-        if is_env_file(path) {
-            let text = super::passwords::searchable_text(text);
-            for line in significant_lines(text.split(['\n', '\r']).map(str::as_bytes)) {
-                settings.add_env_line(&line);
-            }
-        } else {
-            for line in significant_lines(added_lines::lines(text)) {
-                settings.add_line(&line);
-            }
-        }
+    /// Reads the lines of an [`.env` file](is_env_file), with the secrets in its comments.
+    pub fn of_env_lines(lines: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        Self::read(lines, Self::add_env_line)
+    }
 
+    /// Reads the lines of any other file.
+    pub fn of_lines(lines: impl IntoIterator<Item: AsRef<str>>) -> Self {
+        Self::read(lines, Self::add_line)
+    }
+
+    fn read(lines: impl IntoIterator<Item: AsRef<str>>, add: fn(&mut Self, &str)) -> Self {
+        let mut settings = Self::default();
+        for line in lines {
+            add(&mut settings, line.as_ref());
+        }
         settings.parts.retain(|part| part.len() < MOST_PART_BYTES);
         settings
     }
@@ -142,7 +82,7 @@ impl PrivateSettings {
             .is_some_and(|(name, _)| !name.is_empty() && !name.trim_end().contains([' ', '/']));
         let is_private = |setting: SettingLine<'_>| {
             let names_password =
-                ends_with_any(&setting.name, &["pass", "passphrase", "password", "pwd", "secret"]);
+                names::is_secret(&setting.name) || ends_with_any(&setting.name, "pass pwd");
             (is_assignment || names_password) && !setting.is_ordinary()
         };
         if SettingLine::parse(uncommented).is_some_and(is_private) {
@@ -177,17 +117,10 @@ impl<'a> SettingLine<'a> {
         })
     }
 
-    fn has_secret_name(&self) -> bool {
-        let words =
-            self.name.split(['_', '-', '.', ' ']).filter(|word| !HARMLESS_WORDS.contains(word));
-        let name = words.collect::<Vec<_>>().join("_");
-        SECRET_NAMES.iter().any(|word| name.contains(word))
-    }
-
     /// Whether its value is a file or an address, as in `TOKEN_URL`. A `SECRET_URL` is itself the secret.
     fn is_location(&self) -> bool {
         let is_address = ends_with_any(&self.name, LOCATION_NAMES)
-            && !ends_with_any(&self.name, &["secret_path", "secret_uri", "secret_url"]);
+            && !ends_with_any(&self.name, "secret_path secret_uri secret_url");
         is_address || is_key_file(self.value)
     }
 
@@ -195,13 +128,14 @@ impl<'a> SettingLine<'a> {
     fn is_ordinary(&self) -> bool {
         let Self { name, value } = self;
         if value.split(',').all(is_local_address)
-            || ORDINARY_VALUES.contains(&value.to_lowercase().as_str())
+            || value.is_empty()
+            || has(ORDINARY_VALUES, &value.to_lowercase())
         {
             return true;
         }
 
         let is_short = value.len() <= 5;
-        if !self.has_secret_name() {
+        if !suggests_secret(name) {
             return is_short && value.bytes().all(|byte| byte.is_ascii_digit());
         }
         let is_words =
@@ -251,7 +185,7 @@ fn extract_passwords(line: &str) -> impl Iterator<Item = &str> {
     let parameters = value.split(['?', '&', ';', ' ']).filter(|part| part.contains('='));
     let settings = parameters.chain([line]).filter_map(SettingLine::parse);
     let secrets = settings.filter(|setting| {
-        setting.has_secret_name() && !setting.is_ordinary() && !setting.is_location()
+        suggests_secret(&setting.name) && !setting.is_ordinary() && !setting.is_location()
     });
     // As in `host:6379:password`.
     let is_port = |field: &str| field.parse::<u16>().is_ok();
@@ -262,52 +196,21 @@ fn extract_passwords(line: &str) -> impl Iterator<Item = &str> {
 
     secrets
         .map(|setting| setting.value)
-        .chain(url_password(line))
+        .chain(find_in_addresses(line))
         .chain(after_port)
         .filter(|word| is_distinctive(word))
 }
 
-pub(crate) fn url_password(text: &str) -> Option<&str> {
-    let (user, _host) = text.split_once("://")?.1.rsplit_once('@')?;
-    let key = (is_mixed_alphanumeric(user) && !user.contains('/')).then_some(user);
-    user.split_once(':').map(|(_, password)| password).or(key)
-}
-
-pub(crate) fn is_key_file(value: &str) -> bool {
-    ends_with_any(value, KEY_FILE_ENDINGS)
-        || ["./", "../", "~/"].iter().any(|start| value.starts_with(start))
-}
-
-/// Whether a password can be told from ordinary text, which has short words such as `postgres` too.
-pub(crate) fn is_distinctive(word: &str) -> bool {
-    word.len() >= 12 || (word.len() >= 6 && is_mixed_alphanumeric(word))
-}
-
-pub(crate) fn is_mixed_alphanumeric(word: &str) -> bool {
-    word.bytes().any(|byte| byte.is_ascii_digit())
-        && word.bytes().any(|byte| byte.is_ascii_alphabetic())
-}
-
-/// Whether a word looks generated. Such a word switches between digits, lowercase and capitals far
-/// more often than a name such as `us-east-1` or `DefaultCredentialChain`.
-pub(crate) fn looks_random(word: &str) -> bool {
-    let is_switch = |(first, second): &(u8, u8)| {
-        first.is_ascii_digit() != second.is_ascii_digit()
-            || (first.is_ascii_lowercase() && second.is_ascii_uppercase())
-    };
-    let runs = || word.split(['-', '_']);
-    let switches = runs().flat_map(|run| run.bytes().zip(run.bytes().skip(1))).filter(is_switch);
-    runs().any(|run| run.len() >= 12) && switches.count() >= (word.len() / 6).max(4)
-}
-
 #[cfg(test)]
 mod tests {
+    use alloc::vec::Vec;
+
     use super::*;
 
     const RANDOM: &str = "wh_9fK2mQ7xT4bN8cV1zR5d";
 
     fn read(line: &str) -> PrivateSettings {
-        PrivateSettings::read("prod.env", line.as_bytes())
+        PrivateSettings::of_env_lines(line.lines().map(str::trim))
     }
 
     #[test]
@@ -377,21 +280,6 @@ mod tests {
         }
         for name in ["app.env.ts", "mail.envelope", "prod.env/notes"] {
             assert!(!is_env_file(name), "{name}");
-        }
-    }
-
-    #[test]
-    fn an_env_file_is_read_however_it_was_saved() {
-        let text = "# Database\nDB_PASSWORD=größer22\nPORT=3000\n";
-        let marked = format!("\u{feff}{text}");
-        for bytes in [
-            text.replace('\n', "\r\n").into_bytes(),
-            text.replace('\n', "\r").into_bytes(),
-            marked.encode_utf16().flat_map(u16::to_le_bytes).collect(),
-            marked.into_bytes(),
-        ] {
-            let settings = PrivateSettings::read(".env", &bytes);
-            assert_eq!(Vec::from_iter(settings.lines), ["DB_PASSWORD=größer22"]);
         }
     }
 }

@@ -5,22 +5,23 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
-use super::GitRunner;
 use messaging_runtime::program::quoted;
+
+use crate::GitRunner;
 
 /// The start of a command that [`command_in_checkout`] has moved.
 const LEAVE: &str = "unset GIT_DIR GIT_COMMON_DIR GIT_WORK_TREE GIT_INDEX_FILE GIT_OBJECT_DIRECTORY \
     GIT_CONFIG_GLOBAL GIT_CONFIG_NOSYSTEM; messaging_from=$PWD; ";
 
 /// The git settings that name a program to run, by key.
-pub(crate) type GitProgramSettings = BTreeMap<String, String>;
+pub type GitProgramSettings = BTreeMap<String, String>;
 
 impl GitRunner<'_> {
     /// Runs these filters and merge drivers in `checkout`, so that a relative path refers to the
     /// person's file, and turns these hooks off.
     ///
     /// Errors: a program has a name that `-c` cannot express.
-    pub(crate) fn with_programs(
+    pub fn with_programs(
         mut self,
         programs: &GitProgramSettings,
         checkout: &Path,
@@ -38,7 +39,7 @@ impl GitRunner<'_> {
 }
 
 /// Returns these programs with the filters and merge drivers running in `checkout`, and the hooks off.
-pub(crate) fn relocated_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
+pub fn relocated_to(programs: &GitProgramSettings, checkout: &Path) -> GitProgramSettings {
     let relocate = |(key, command): (&String, &String)| {
         if key.ends_with(".command") {
             (key.clone(), ":".to_owned())
@@ -54,7 +55,7 @@ pub(crate) fn relocated_to(programs: &GitProgramSettings, checkout: &Path) -> Gi
 
 /// Rewrites the command of a filter or a merge driver to run in `checkout`. Returns `None` for a
 /// setting that needs no change.
-pub(crate) fn command_in_checkout(key: &str, command: &str, checkout: &Path) -> Option<String> {
+pub fn command_in_checkout(key: &str, command: &str, checkout: &Path) -> Option<String> {
     // Git LFS reads the file whose path it is given, so it keeps running in the worktree. A worker's
     // own workers inherit commands that are moved already.
     if command.is_empty() || command.starts_with("git-lfs ") || command.starts_with(LEAVE) {

@@ -272,8 +272,8 @@ pub(crate) fn check_access(context: &CliContext, command: &str) -> Result<(), Cl
             let cause = "this shell belongs to an agent, but its session cannot be found in \
                          messaging's folder";
             Err(CliError::new(Code::Forbidden, cause).with_remedy(
-                "use the agent's messaging tools. If it has none, its person runs `messaging init` \
-                 in their own terminal.",
+                "use the agent's messaging tools. If it lacks them, its person runs `messaging init` in their own \
+                 terminal, and `messaging setup HARNESS --add --workers` for those of workers.",
             ))
         }
         Some(CommandAccess::Agent) if matches!(context.caller(), ProcessCallerKind::Agent(record) if record.has_scp_rules) => {

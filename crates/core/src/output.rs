@@ -149,9 +149,13 @@ mod tests {
             clean("A=http://bob:S3cr%40t@10.0.0.1:3128 'redis://:p@ss@db/0'"),
             "A=http://bob:[redacted password]@10.0.0.1:3128 'redis://:[redacted password]@db/0'"
         );
-        for text in
-            ["http://a:80/b@c", "ssh://git@a:22", "http://a:80 b@c", "x://a:$PASSWORD@b", "://"]
-        {
+        for text in [
+            "http://a.example:80/b@c",
+            "ssh://git@a:22",
+            "http://a:80 b@c",
+            "x://a:$PASSWORD@b",
+            "://",
+        ] {
             assert_eq!(clean(text), text);
         }
     }

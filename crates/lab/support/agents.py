@@ -82,6 +82,8 @@ def init(agent, *folders):
         (agent.home / folder).mkdir(exist_ok=True)
         agent.trust(agent.home / folder)
     agent.person.cli("init", "--yes")
+    for folder in folders:
+        agent.person.cli("teams", "assign", str(agent.home / folder))
 
 
 def finish(agent, first, turn=None):

@@ -49,9 +49,12 @@ fn violations<'a>(reports: impl Iterator<Item = &'a SimReport>) -> String {
         .collect()
 }
 
+static FORTY: LazyLock<Vec<SimReport>> =
+    LazyLock::new(|| run(0..40, |seed| messaging_testkit::run(seed, None)));
+
 #[test]
 fn forty_simulation_seeds_have_no_violations() {
-    let reports = run(0..40, |seed| messaging_testkit::run(seed, None));
+    let reports = &*FORTY;
     let failed = violations(reports.iter());
     assert!(failed.is_empty(), "{failed}again: simulate --seed N --trace");
     // A run in which nothing happens proves nothing.
@@ -149,14 +152,22 @@ fn permitted_directory_delays_are_not_reported_as_violations() {
 
 #[test]
 fn a_seed_is_the_same_run_every_time() {
-    let run = |seed| messaging_testkit::run(seed, None);
-    for seed in [3, 8, 15, 17, 23] {
-        let first = run(seed);
-        let second = run(seed);
-        assert_eq!(first.fingerprint, second.fingerprint, "seed {seed}");
-        assert_eq!(first.steps, second.steps);
+    for first in FORTY.iter().filter(|report| [3, 8, 15, 17, 23].contains(&report.seed)) {
+        let second = messaging_testkit::run(first.seed, None);
+        assert_eq!(
+            (first.fingerprint, first.steps),
+            (second.fingerprint, second.steps),
+            "seed {}",
+            first.seed
+        );
     }
-    assert_ne!(run(1).fingerprint, run(2).fingerprint);
+    assert_ne!(FORTY[0].fingerprint, FORTY[1].fingerprint);
+}
+
+/// The device that signed the sender's permission is removed, so the person has to allow the unread message.
+#[test]
+fn mail_that_lost_its_permission_may_be_shown_again_after_a_yes() {
+    assert_eq!(messaging_testkit::run(3_859_115, None).violations, [""; 0]);
 }
 
 #[test]

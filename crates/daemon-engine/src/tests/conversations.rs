@@ -98,7 +98,7 @@ impl ShownMailFixture {
             ConversationChange::Restart | ConversationChange::RestartNextDay => {
                 self.engines.leave(&self.web);
                 if matches!(change, ConversationChange::RestartNextDay) {
-                    self.engines.advance(25 * 3_600_000);
+                    self.engines.doze(25 * 3_600_000);
                 }
                 self.web = self.engines.session(1, "web", window("second"));
             }

@@ -63,7 +63,7 @@ fn headless_run_inherits_no_windows_address_or_mail() {
         for (has_mail, days) in [(true, 0), (false, 0), (true, 2), (false, 2)] {
             let mut fixture = ShopFixture::new();
             fixture.run(window(), "typed");
-            fixture.engines.advance(days * 86_400_000);
+            fixture.engines.doze(days * 86_400_000);
             if has_mail {
                 fixture.write("shop");
             }

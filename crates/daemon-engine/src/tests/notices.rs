@@ -130,7 +130,7 @@ fn notification_of_an_old_event_is_retained_from_its_creation_time() {
     let told = notices(&mut engines, 1);
     assert_eq!(told[0]["device"]["at"], json!(happened));
     assert!(told[0]["at"].as_u64().unwrap() >= happened.plus(40 * 86_400_000).0);
-    engines.advance(7 * 3_600_000);
+    engines.doze(7 * 3_600_000);
     assert_eq!(notices(&mut engines, 1).len(), 1, "a sweep leaves it");
 }
 
@@ -311,7 +311,7 @@ fn seen_notices_go_with_the_read_mail_and_the_others_with_the_transcript() {
     let rows = "SELECT count(*) FROM notices";
     let days = |engines: &mut DaemonEngineFixture, days: u64| {
         engines.now.wall = engines.now.wall.plus(days * 86_400_000);
-        engines.advance(6 * 3_600_000);
+        engines.doze(6 * 3_600_000);
         engines.count(1, rows)
     };
     assert_eq!(days(&mut engines, 13), 2);

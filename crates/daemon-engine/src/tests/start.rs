@@ -199,15 +199,15 @@ fn retention_sweep_keeps_unread_mail_and_deletes_finished_mail() {
     engines.ask(&bob, "item.read", json!({"id": read})).unwrap();
     let day = 86_400_000;
     engines.skip(13 * day);
-    engines.advance(21_600_000);
+    engines.doze(21_600_000);
     assert_eq!(engines.count(1, "SELECT count(*) FROM inbox"), 2);
     assert_eq!(engines.count(1, "SELECT count(*) FROM seen"), 0, "past exp and skew");
     engines.skip(2 * day);
-    engines.advance(21_600_000);
+    engines.doze(21_600_000);
     assert_eq!(engines.texts(&bob), ["unread"]);
     assert_eq!(engines.count(0, "SELECT count(*) FROM sent"), 2);
     engines.skip(32 * day);
-    engines.advance(21_600_000);
+    engines.doze(21_600_000);
     assert_eq!(engines.count(0, "SELECT count(*) FROM sent"), 0);
     assert_eq!(engines.texts(&bob), ["unread"]);
 }

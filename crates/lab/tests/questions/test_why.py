@@ -114,9 +114,9 @@ def test_an_agents_shell_gets_no_passage_and_cannot_answer(lab, kind):
 
     detached = "setsid -f env -i HOME=$HOME PATH=$PATH script -qec 'messaging why price.py:1' out.txt"
     turn = turn.call(
-        *desk.agent.shell(f"touch out.txt; {detached}; until grep -q done out.txt; do :; done; cat out.txt")
+        *desk.agent.shell(f"touch out.txt; {detached}; until grep -q y/N out.txt; do :; done; cat out.txt")
     )
-    assert "forbidden" in turn.new and "refund" not in turn.new, turn.new
+    assert "Did you start it yourself?" in turn.new and "refund" not in turn.new, turn.new
 
     assert desk.terminal.run(f"messaging answer {request} BOBS-WORDS")[0] == 0
     assert until(lambda: lab.alice.got("BOBS-WORDS"))

@@ -1,5 +1,7 @@
 """A folder joins a team only by its person's yes."""
 
+import json
+
 import pytest
 
 from support.agents import install, open_window
@@ -58,13 +60,13 @@ def test_join_adds_the_current_repository_and_its_worktrees(lab):
     assert "home folder" in carol.run("teams", "assign").stderr
 
 
-@pytest.mark.parametrize("below", [True, False], ids=["assigned", "by-invite"])
+@pytest.mark.parametrize("below", [True, False], ids=["assigned", "by-a-plan"])
 def test_an_added_folder_keeps_its_team_when_the_one_above_goes_to_another(lab, below):
     inner = in_folder(lab.alice, "client/ours")
     if below:
         lab.alice.cli("teams", "assign", str(inner.work))
     else:
-        inner.cli("invite", "carol", "--no-setup", "--no-service", "--yes")
+        inner.cli("api", "folders.add", json.dumps({"path": str(inner.work)}))
     client, _ = join_globex(lab)
     for folder in (lab.alice.home, "/"):
         assert "home folder" in client.run("teams", "assign", "globex", str(folder)).stderr

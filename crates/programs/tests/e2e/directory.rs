@@ -38,7 +38,7 @@ impl DirectoryE2eFixture {
 
     /// Starts a device that belongs to no team or directory.
     fn machine(&self, name: &str) -> E2eDevice {
-        E2eDevice::at(&self.folder.path().join(name))
+        E2eDevice::with_empty_database(&self.folder.path().join(name))
     }
 
     /// Starts one signed-in device for each pair of account and label.

@@ -131,7 +131,8 @@ impl E2eFixture {
 
     /// Starts a device that creates a team on this relay.
     pub(crate) fn founder(&self, person: &str, label: &str) -> E2eDevice {
-        let machine = self.machine(&format!("{person}-{label}"));
+        let machine =
+            E2eDevice::with_empty_database(&self.path().join(format!("{person}-{label}")));
         let url = self.relay.url();
         let create = ["team", "create", "--relay", &url, "--name", "garden", "--person", person];
         machine.ok(&[&create[..], &["--label", label]].concat());
@@ -140,7 +141,8 @@ impl E2eFixture {
 
     /// Starts a device that joins a team by an invite, with no grants in either direction.
     pub(crate) fn stranger(&self, admin: &E2eDevice, person: &str, label: &str) -> E2eDevice {
-        let machine = self.machine(&format!("{person}-{label}"));
+        let machine =
+            E2eDevice::with_empty_database(&self.path().join(format!("{person}-{label}")));
         let ticket = admin.ok(&["team", "invite", person, "--yes"]);
         assert_eq!(machine.join(&ticket, label).status, 0);
         machine
@@ -180,6 +182,12 @@ impl E2eDevice {
     /// Starts the daemon of a home.
     pub(crate) fn at(home: &Path) -> Self {
         let daemon = Some(DaemonProcess::start(executable(), home).unwrap());
+        Self { home: home.to_owned(), daemon }
+    }
+
+    /// Does the same faster, for a new home in a test that is not about the first start.
+    pub(crate) fn with_empty_database(home: &Path) -> Self {
+        let daemon = Some(DaemonProcess::start_with_empty_database(executable(), home).unwrap());
         Self { home: home.to_owned(), daemon }
     }
 

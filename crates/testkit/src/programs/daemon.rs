@@ -2,6 +2,11 @@
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+
+use messaging_daemon_engine::LAYOUT;
+use messaging_runtime::files;
+use messaging_store::SqlStore;
 
 use super::{BlockingAdminClient, TestChildProcess, TestRunError, WAIT_TIMEOUT, until};
 
@@ -27,6 +32,21 @@ impl DaemonProcess {
         let mut daemon = Self { executable, home, process: None, ahead_ms, variables };
         daemon.restart()?;
         Ok(daemon)
+    }
+
+    /// Does the same in a new home, which gets a copy of an empty database. Creating one is most of a first start.
+    pub fn start_with_empty_database(executable: &Path, home: &Path) -> Result<Self, TestRunError> {
+        static EMPTY: OnceLock<Vec<u8>> = OnceLock::new();
+        let path = home.join("messaging.db");
+        files::create_private_folders(home)?;
+        match EMPTY.get() {
+            Some(bytes) => files::replace(&path, bytes)?,
+            None => {
+                drop(SqlStore::open(&path, &LAYOUT, &[])?);
+                _ = EMPTY.set(std::fs::read(&path)?);
+            }
+        }
+        Self::start(executable, home)
     }
 
     /// Replaces the environment variables used from the next start on.

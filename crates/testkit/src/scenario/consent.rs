@@ -51,9 +51,10 @@ impl SimScenario {
     pub(super) fn requests_listed(&mut self, device: usize, result: &Value) {
         let Some(client) = self.devices.get(device).and_then(|held| held.client) else { return };
         let requests = result["requests"].as_array().cloned().unwrap_or_default();
-        for request in
-            requests.iter().filter(|request| request["hold"]["cause"] == "other_conversation")
-        {
+        let has_returned = |request: &&Value| {
+            matches!(request["hold"]["cause"].as_str(), Some("other_conversation" | "lost_right"))
+        };
+        for request in requests.iter().filter(has_returned) {
             self.ledger.record_waiting(device, request["id"].as_str().unwrap_or_default());
         }
         let all = self.rng.chance(30);

@@ -197,7 +197,7 @@ impl SimSendLedger {
         }
     }
 
-    /// Records that an unread item has returned to its person, whose next yes shows it to another session.
+    /// Records that an unread item has returned to its person, whose next yes shows it again.
     pub(super) fn record_waiting(&mut self, device: usize, id: &str) {
         self.shown.remove(&(device, id.to_owned()));
     }

@@ -322,7 +322,7 @@ fn ended_tasks_go_after_their_days_and_open_ones_stay() {
     // Only the first device has a period for tasks.
     pair.engines.configure(0, |config| config.retention.keeps_tasks = false);
     pair.engines.skip(31 * DAY);
-    pair.engines.advance(7 * 3_600_000);
+    pair.engines.doze(7 * 3_600_000);
     assert_eq!([0, 1].map(|at| pair.engines.count(at, "SELECT count(*) FROM tasks")), [1, 2]);
     let left = format!("SELECT count(*) FROM tasks WHERE id = '{}'", open.task);
     assert_eq!(pair.engines.count(0, &left), 1);

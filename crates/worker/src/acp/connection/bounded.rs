@@ -152,19 +152,22 @@ mod tests {
 
     #[test]
     fn tool_input_is_kept_whole_or_stays_oversized_and_later_fields_survive() {
-        for item in [json!(-1.5), json!([]), json!([[0]]), json!({"": {"": null}}), json!("")] {
+        for item in ["-1.5", "[]", "[[0]]", r#"{"":{"":null}}"#, r#""""#] {
             for count in [0, 4_000, 16_000, 40_000, 200_000] {
-                let members = (0..count).map(|at| (at.to_string(), item.clone()));
-                for input in
-                    [Value::from(vec![item.clone(); count]), members.into_iter().collect::<Value>()]
-                {
-                    let call = json!({"rawInput": input, "toolCallId": "c"});
-                    let line = json!({"params": {"toolCall": call}, "z": true}).to_string();
+                // The input is written as text, because a `Value` of this size takes seconds to build.
+                let members: Vec<_> = (0..count).map(|at| format!(r#""{at:06}":{item}"#)).collect();
+                for input in [
+                    format!("[{}]", vec![item; count].join(",")),
+                    format!("{{{}}}", members.join(",")),
+                ] {
+                    let line = format!(
+                        r#"{{"params":{{"toolCall":{{"rawInput":{input},"toolCallId":"c"}}}},"z":true}}"#
+                    );
 
                     let parsed = parse(line.as_bytes()).unwrap();
-                    let kept = &parsed["params"]["toolCall"]["rawInput"];
-                    let size = kept.to_string().len();
-                    assert!(*kept == input || size > INPUT_BYTES, "{count} of {item}");
+                    let kept = parsed["params"]["toolCall"]["rawInput"].to_string();
+                    let size = kept.len();
+                    assert!(kept == input || size > INPUT_BYTES, "{count} of {item}");
                     assert!(size < 5 * INPUT_BYTES, "{count} of {item}");
                     assert_eq!(parsed["params"]["toolCall"]["toolCallId"], "c");
                     assert_eq!(parsed["z"], true);

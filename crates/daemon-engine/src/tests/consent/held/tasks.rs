@@ -59,7 +59,7 @@ fn a_held_result_outlasts_a_follow_up_and_its_agent() {
             let ended = fixture.as_agent("news.endTurn", json!({})).unwrap();
             assert_eq!(ended["remind"], json!([]));
         }
-        fixture.engines.advance(25 * super::HOUR_MS);
+        fixture.engines.doze(25 * super::HOUR_MS);
         fixture.allow(&report).unwrap();
         assert_eq!(fixture.state_at_alice(&task), "COMPLETED", "{ends_session}");
     }

@@ -89,7 +89,7 @@ fn cache_keeps_passes_and_refusals_for_their_time_and_never_holds_or_failures() 
         (3_600_000, "refuse hold broken"),
         (86_400_000, "pass refuse hold broken"),
     ] {
-        fixture.engines.advance(elapsed);
+        fixture.engines.doze(elapsed);
         for text in ["pass", "refuse", "hold", "broken"] {
             fixture.writes(text);
         }

@@ -36,7 +36,7 @@ pub(crate) const fn for_code(code: Code) -> &'static str {
         Code::RelayUnavailable | Code::InvalidState => "check `messaging status`.",
         Code::NotFound => "check the id or name.",
         Code::Forbidden => {
-            "`messaging grant list` and `messaging teams` show the person what is allowed."
+            "the person can see what is allowed with `messaging grant list` and `messaging teams`."
         }
         Code::GuardedTurn => "reply only to the person who started this turn.",
         Code::RosterConflict => "run the command again.",

@@ -187,13 +187,16 @@ impl TeamsAssignArgs {
                     "run `messaging teams assign TEAM DIR`.",
                 ));
             }
+            (Some(TeamOrFolder::Team(name)), None) if is_only_a_folder(context, &name).await => {
+                (None, Some(name.as_str().into()))
+            }
             (Some(TeamOrFolder::Team(name)), folder) => (Some(name), folder),
             (None, folder) => (None, folder),
         };
         let folder = choose_folder(folder.as_deref())?;
         let is_none = name.as_ref().is_some_and(|name| name.as_str() == NO_TEAM);
-        if !is_none {
-            folders::refuse_user_home(context, &folder)?;
+        if !is_none && let Err(fault) = folders::refuse_user_home(context, &folder) {
+            return unlist_user_home(context, &folder, name.as_ref())?.ok_or(fault);
         }
         if context.has_named_home() && (name.is_none() || is_none) {
             return assign_in_named_home(context, folder, is_none).await;
@@ -234,9 +237,38 @@ impl TeamsAssignArgs {
         Ok(if leaving.is_empty() {
             output
         } else {
-            output.with_note("Next: restart those that still run.")
+            output.with_note("Next: restart the agents whose team has changed.")
         })
     }
+}
+
+/// Whether a word names a folder here, and no team.
+async fn is_only_a_folder(context: &CliContext, word: &Label) -> bool {
+    word.as_str() != NO_TEAM
+        && Path::new(word.as_str()).is_dir()
+        && !editable_table(context).await.is_ok_and(|(_, table)| table.named(word).is_some())
+}
+
+/// Undoes an assignment of the home folder, if the person names no team or the first. Returns `None` if there is none.
+fn unlist_user_home(
+    context: &CliContext,
+    folder: &Path,
+    name: Option<&Label>,
+) -> Result<Option<CliOutput>, CliError> {
+    let Some(stored) = context.team()?.map(|chosen| &chosen.table) else { return Ok(None) };
+    let mut table = stored.clone();
+    if name.is_some_and(|name| *name != table.first().name) || !table.unlist(folder) {
+        return Ok(None);
+    }
+    table.replace(Some(stored)).map_err(table_error)?;
+    let text = format!(
+        "{} is no longer listed. Agents there work with your own devices, and colleagues do not see them.",
+        display_folder(folder)
+    );
+    Ok(Some(CliOutput::new(
+        json!({"folder": folder, "team": null}),
+        context.screen.wrap(&text) + "\n",
+    )))
 }
 
 /// Changes only the daemon's own list, because no table chooses a home that an option or a variable names.

@@ -82,7 +82,7 @@ pub(crate) fn refuse_user_home(context: &CliContext, folder: &Path) -> Result<()
     Ok(())
 }
 
-/// Gives a folder to a team in `table`, or with `None` to no team. Returns the sentences about the agents that leave theirs.
+/// Gives a folder to a team in `table`, or with `None` to no team. Returns sentences about what stays and what leaves.
 pub(crate) async fn edit_table(
     context: &CliContext,
     table: &mut TeamTable,
@@ -90,20 +90,44 @@ pub(crate) async fn edit_table(
     team: Option<&ListedTeam>,
 ) -> Result<Vec<String>, CliError> {
     let old = table.clone();
-    if team.is_some() {
+    if let Some(team) = team {
         refuse_user_home(context, folder)?;
         // The table may lack the first team's projects, which would then follow a folder above them into another team.
-        let row = old.first().clone();
-        let first = context.with_team(Some(ChosenTeam { table: old.clone(), row }));
-        let added = first.connect().await?.call::<call::FoldersList>(&Nothing {}).await?.folders;
-        for TeamFolder { path, .. } in added {
-            if path.starts_with(folder) && old.of_folder(&path).is_first() {
-                table.assign(&path, Some(old.first())).map_err(refusal)?;
+        for project in first_teams_projects(context, &old).await? {
+            if !team.is_first() && project != folder && project.starts_with(folder) {
+                table.assign(&project, Some(old.first())).map_err(refusal)?;
             }
         }
     }
     table.assign(folder, team).map_err(refusal)?;
-    Ok(describe_leaving_agents(context, &old, table).await)
+
+    let mut sentences = Vec::new();
+    for other in table.teams().filter(|other| team.is_none_or(|team| team.number != other.number)) {
+        let below = other.folders().filter(|listed| listed.starts_with(folder));
+        sentences.extend(
+            below.map(|listed| format!("{} stays in {}", display_folder(listed), other.name)),
+        );
+    }
+    sentences.extend(describe_leaving_agents(context, &old, table).await);
+    Ok(sentences)
+}
+
+/// Lists the folders that the first team's daemon has. A part of a repository is left out, because it follows that.
+async fn first_teams_projects(
+    context: &CliContext,
+    table: &TeamTable,
+) -> Result<Vec<PathBuf>, CliError> {
+    let row = table.first().clone();
+    let remedy = format!("run `messaging --in {} daemon start` first.", row.name);
+    let first = context.with_team(Some(ChosenTeam { table: table.clone(), row }));
+    let link = first.connect().await.map_err(|fault| fault.with_remedy(remedy))?;
+    let added = link.call::<call::FoldersList>(&Nothing {}).await?.folders;
+    let is_project = |added: &TeamFolder| {
+        added.path.is_dir()
+            && (added.below || place_of(&added.path).project == added.path)
+            && table.of_folder(&added.path).is_first()
+    };
+    Ok(added.into_iter().filter(is_project).map(|added| added.path).collect())
 }
 
 /// Says which agents leave their present team if the table becomes `new`, with a sentence for each team.

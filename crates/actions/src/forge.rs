@@ -279,7 +279,8 @@ impl ForgeRepository {
         let output = command.output()?;
 
         if !output.status.success() {
-            let stderr_text = secrets::redact(String::from_utf8_lossy(&output.stderr).trim());
+            let stderr_text =
+                secrets::redact_with_addresses(String::from_utf8_lossy(&output.stderr).trim());
             return Err(io::Error::other(format!(
                 "{} failed: {}",
                 self.program(),

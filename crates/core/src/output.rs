@@ -95,7 +95,7 @@ pub fn clean(text: &str) -> String {
             out.push('\n');
         }
     }
-    secrets::redact(&out)
+    secrets::redact_with_addresses(&out)
 }
 
 /// Returns the last `bytes` of a text, from a character boundary.

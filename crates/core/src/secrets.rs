@@ -39,7 +39,9 @@ use crate::code::Failure;
 pub use env_file::{PrivateSettings, is_env_file};
 pub use kinds::Kind;
 pub use names::suggests_secret;
-pub use passwords::{PasswordSource, find_passwords, redact_addresses, redact_passwords};
+pub use passwords::{
+    PasswordSource, find_passwords, redact_addresses, redact_passwords, redact_with_addresses,
+};
 pub use redact::redact;
 pub use settings::{MOST_PART_BYTES, is_settings_file, passwords_in_settings, searchable_text};
 pub use values::{TOKEN_BYTES, has_random_word};

@@ -416,8 +416,9 @@ pub fn capture_output_tail(
     let mut output_tail = Vec::new();
     file.seek(io::SeekFrom::Start(file.metadata()?.len().saturating_sub(most)))?;
     file.take(most).read_to_end(&mut output_tail)?;
-    let redacted_output =
-        messaging_core::secrets::redact(String::from_utf8_lossy(&output_tail).trim());
+    let redacted_output = messaging_core::secrets::redact_with_addresses(
+        String::from_utf8_lossy(&output_tail).trim(),
+    );
     match code {
         0 => Ok(redacted_output),
         _ if redacted_output.is_empty() => Err(io::Error::other(status.to_string())),

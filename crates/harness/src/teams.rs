@@ -246,6 +246,11 @@ impl TeamTable {
         })
     }
 
+    /// Takes a folder off the table, and returns whether it was there.
+    pub fn unlist(&mut self, folder: &Path) -> bool {
+        self.rows.0.iter_mut().any(|row| row.folders.remove(&AbsoluteFolder(folder.to_owned())))
+    }
+
     /// Changes the person's name for a team.
     pub fn rename(&mut self, team: &ListedTeam, name: &Label) -> Result<(), &'static str> {
         self.edit(|rows| {

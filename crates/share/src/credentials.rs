@@ -1,7 +1,7 @@
 //! Recognises the owner's own credentials in a provider's settings, which a share must not send.
 //! Spec: §11 "Shares"
 
-use messaging_core::secrets::{self, suggests_secret};
+use messaging_core::secrets;
 
 /// The names of ids that look as random as a key.
 const ID_WORDS: &[&str] =
@@ -16,7 +16,7 @@ pub(crate) struct RequestField {
 
 impl RequestField {
     pub(crate) fn is_credential(&self) -> bool {
-        suggests_secret(&self.name) || holds_credential(&self.name, &self.value)
+        is_secret_name(&self.name) || holds_credential(&self.name, &self.value)
     }
 
     pub(crate) fn has_credential_besides(&self, key: &str) -> bool {
@@ -37,7 +37,7 @@ fn holds_credential(name: &str, value: &str) -> bool {
             // For example, `"max_tokens": 4096`.
             let is_plain = ["", "Bearer", "false", "null", "true"].contains(&inner_value)
                 || (inner_name.contains("tokens") && inner_value.parse::<u32>().is_ok());
-            (suggests_secret(inner_name) && !is_plain)
+            (is_secret_name(inner_name) && !is_plain)
                 || looks_like_key(name, inner_name)
                 || looks_like_key(inner_name, inner_value)
         }
@@ -58,6 +58,10 @@ fn looks_like_key(name: &str, value: &str) -> bool {
         && value
             .split([' ', '"'])
             .any(|word| !word.contains("://") && secrets::has_random_word(word))
+}
+
+pub(crate) fn is_secret_name(name: &str) -> bool {
+    secrets::suggests_secret(name, "cookie jwt signature")
 }
 
 fn has_word(name: &str, words: &[&str]) -> bool {

@@ -202,7 +202,7 @@ impl RunnerSettings {
             .chain(self.credential_fields().map(|field| field.value))
             .filter(|value| value.len() >= MIN_SECRET_BYTES)
             .fold(text.to_owned(), |text, value| text.replace(&value, "[redacted key]"));
-        messaging_core::secrets::redact(&text)
+        messaging_core::secrets::redact_with_addresses(&text)
     }
 }
 

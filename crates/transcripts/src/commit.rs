@@ -33,7 +33,7 @@ impl CommitSummary {
     /// Returns its message after the first line, without secrets.
     #[must_use]
     pub fn explanation(&self) -> String {
-        secrets::redact(self.body.trim())
+        secrets::redact_with_addresses(self.body.trim())
     }
 
     /// Reads the commit with this name.
@@ -72,7 +72,7 @@ impl CommitSummary {
             email: email.to_owned(),
             recorded_email: recorded_email.to_owned(),
             authored_at: parse_seconds(authored),
-            subject: secrets::redact(subject),
+            subject: secrets::redact_with_addresses(subject),
             body: body.trim().to_owned(),
             committed_at: parse_seconds(committed),
             parent: parents.split_whitespace().next().map(str::to_owned),

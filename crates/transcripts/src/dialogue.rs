@@ -205,7 +205,7 @@ pub fn write_for_model(entries: &[DialogueEntry], person: &str) -> String {
     let mut text = String::new();
     for entry in entries {
         let label = if entry.made_change { "MADE THE CHANGE" } else { entry.kind.label(person) };
-        write_line_for_model(&mut text, label, &secrets::redact(&entry.text));
+        write_line_for_model(&mut text, label, &secrets::redact_with_addresses(&entry.text));
     }
     text
 }
@@ -220,6 +220,7 @@ fn shorten(text: &str, bytes: usize) -> String {
         return text.to_owned();
     }
     // Half of a key would no longer be recognised.
-    let text = secrets::redact(&text[..text.floor_char_boundary(bytes + ENTRY_BYTES)]);
+    let text =
+        secrets::redact_with_addresses(&text[..text.floor_char_boundary(bytes + ENTRY_BYTES)]);
     format!("{} {GAP}", &text[..text.floor_char_boundary(bytes)])
 }

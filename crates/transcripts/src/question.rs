@@ -147,5 +147,5 @@ fn may_be_secret(line: &str) -> bool {
     (has_secret_word && has_literal)
         || has_random_word
         || has_login_flag
-        || secrets::redact(line) != line
+        || secrets::redact_with_addresses(line) != line
 }

@@ -47,6 +47,26 @@ pub(super) fn render_closed_folders(prepared: &PreparedHandoff) -> String {
     render_section(&OutputSettings::for_questions(), heading, &rows)
 }
 
+/// Names the files that the person leaves behind. The recipient learns only the names that the note or the conversation has.
+fn render_left_files(prepared: &PreparedHandoff, note: &str, left_files: &[PathBuf]) -> String {
+    let dialogue = prepared.manifest.dialogue.as_ref().map(|dialogue| dialogue.to_text("You"));
+    let said = dialogue.unwrap_or_default() + note;
+    let (named, unnamed): (Vec<_>, Vec<_>) = left_files.iter().partition(|path| {
+        path.file_name().is_some_and(|name| said.contains(&*name.to_string_lossy()))
+    });
+    let section = |heading, paths: Vec<&PathBuf>| {
+        let names: Vec<_> = paths.iter().map(|path| safe_line(&path.to_string_lossy())).collect();
+        let settings = OutputSettings::for_questions();
+        if names.is_empty() {
+            String::new()
+        } else {
+            render_section(&settings, heading, &abbreviate_list(&names))
+        }
+    };
+    section("Left behind by you, and not named to the recipient:", unnamed)
+        + &section("Left behind by you, but the conversation or your note names them:", named)
+}
+
 /// Shows what would leave, with the conversation the first time, until the person chooses.
 pub(super) async fn ask(
     context: &CliContext,
@@ -59,13 +79,7 @@ pub(super) async fn ask(
     let preview = preview(prepared, note);
     let mut text = if left_files.is_empty() { preview.render_dialogue() } else { String::new() };
     text += &render(prepared, note, recipient);
-    if !left_files.is_empty() {
-        let names: Vec<_> =
-            left_files.iter().map(|path| safe_line(&path.to_string_lossy())).collect();
-        let heading = "Left behind by you, and not named to the recipient:";
-        text +=
-            &render_section(&OutputSettings::for_questions(), heading, &abbreviate_list(&names));
-    }
+    text += &render_left_files(prepared, note, left_files);
     context.print_to_stderr(&text);
     advise_scrolling(context, text.lines().count());
 

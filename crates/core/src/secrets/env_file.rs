@@ -11,6 +11,8 @@ use super::passwords::find_in_addresses;
 use super::settings::MOST_PART_BYTES;
 use super::values::{is_distinctive, is_key_file, looks_random};
 
+/// The parts of a name that suggest a secret in these files, besides those that do so anywhere.
+const SECRET_PARTS: &str = "_pin pass pwd salt";
 /// The ends of names that say where a secret is kept or used.
 const LOCATION_NAMES: &str =
     "_audience _dir _domain _endpoint _file _host _issuer _path _scope _scopes _uri _url";
@@ -135,7 +137,7 @@ impl<'a> SettingLine<'a> {
         }
 
         let is_short = value.len() <= 5;
-        if !suggests_secret(name) {
+        if !suggests_secret(name, SECRET_PARTS) {
             return is_short && value.bytes().all(|byte| byte.is_ascii_digit());
         }
         let is_words =
@@ -185,7 +187,9 @@ fn extract_passwords(line: &str) -> impl Iterator<Item = &str> {
     let parameters = value.split(['?', '&', ';', ' ']).filter(|part| part.contains('='));
     let settings = parameters.chain([line]).filter_map(SettingLine::parse);
     let secrets = settings.filter(|setting| {
-        suggests_secret(&setting.name) && !setting.is_ordinary() && !setting.is_location()
+        suggests_secret(&setting.name, SECRET_PARTS)
+            && !setting.is_ordinary()
+            && !setting.is_location()
     });
     // As in `host:6379:password`.
     let is_port = |field: &str| field.parse::<u16>().is_ok();
@@ -247,7 +251,7 @@ mod tests {
     fn comments_and_ordinary_values_are_no_secrets() {
         let ordinary = read(
             "# Database\n## OAuth2 settings\n# Auth: ask the platform team\n# PORT=3000\nAPI_KEY=
-            AUTH_HEADER=Authorization\nTOKEN_HEADER=\"X-Access-Token\"\nTOKEN_TTL=3600\nDEBUG=True",
+            AUTH_HEADER=Authorization\nTOKEN_HEADER=\"X-Access-Token\"\nTOKEN_TTL=3600\nDEBUG=True\nJWT_EXPIRES_IN=3600",
         );
         assert_eq!(&ordinary.lines | &ordinary.parts, BTreeSet::new());
 

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 const ENDINGS: &str = "accesskey apikey encryptionkey jwt keypass masterkey passphrase passwd password privatekey \
     requirepass secret secretkey secretkeybase signingkey sshpass storepass token";
 /// The parts of a name that suggest a secret.
-const PARTS: &str = "_pin auth cookie credential jwt key pass pwd salt secret signature token";
+const PARTS: &str = "auth credential key passw secret token";
 /// The words that have such a part by chance.
 const HARMLESS_WORDS: &str = "author authority authors bypass compass keyboard keycloak keyspace keyword keywords \
     passenger ping tokenizer";
@@ -23,12 +23,13 @@ pub(super) fn is_secret(name: &str) -> bool {
 }
 
 /// Whether any part of a name suggests a secret. That is too eager for code, and right for a file or header of credentials.
+/// `more_parts` lists, between blanks, those that do so only in the caller's place.
 #[must_use]
-pub fn suggests_secret(name: &str) -> bool {
+pub fn suggests_secret(name: &str, more_parts: &str) -> bool {
     let name = ["_", &name.to_lowercase()].concat();
     let words = name.split(['_', '-', '.', ' ']).filter(|word| !has(HARMLESS_WORDS, word));
     let name = words.collect::<Vec<_>>().join("_");
-    PARTS.split(' ').any(|part| name.contains(part))
+    PARTS.split(' ').chain(more_parts.split_whitespace()).any(|part| name.contains(part))
 }
 
 /// Whether a list with blanks between its words has this one.

@@ -6,15 +6,15 @@ use alloc::vec::Vec;
 
 use super::detect;
 use super::kinds::Kind;
-use super::passwords::redact_addresses;
 
-/// Replaces each credential by `[redacted <kind>]`, and each password in a URL or a database address by `[redacted password]`.
-/// If the text has a private key's END line without its BEGIN line, everything up to that line is redacted too.
+/// Replaces each credential by `[redacted <kind>]`. If the text has a private key's END line
+/// without its BEGIN line, everything up to that line is redacted too.
+///
+/// It hides only what would also be refused, so it suits a text that somebody approves, or that the person typed.
 ///
 /// Cost: linear in the text.
 #[must_use]
 pub fn redact(text: &str) -> String {
-    let text = redact_addresses(text);
     let mut out = Vec::with_capacity(text.len());
     let mut remaining_bytes = text.as_bytes();
     let mut saw_key = false;

@@ -63,7 +63,7 @@ pub fn passwords_in_settings(path: &str, bytes: &[u8]) -> BTreeSet<String> {
     let text = searchable_text(bytes);
     // A later piece of a large file in UTF-16 has no byte-order mark.
     let text = text.replace('\r', "\n").replace('\0', "");
-    let mut values = Vec::from_iter(find_in_addresses(&text));
+    let mut values = find_in_addresses(&text);
 
     let ends_name = |character: char| !character.is_alphanumeric() && !"_-.".contains(character);
     let mut start = 0;

@@ -35,7 +35,13 @@ pub(super) fn find(text: &str) -> Vec<&str> {
 /// Finds a URL's end. An apostrophe may close a string, or be a part of a password.
 fn url_length(text: &str, is_quoted: bool) -> usize {
     let is_end = |character: char| character.is_whitespace() || "\"`<>".contains(character);
-    let url = text.split(is_end).next().unwrap_or_default();
+    // An angle bracket within a password ends nothing.
+    let authority = text.split(|sign: char| sign.is_whitespace() || "/\"'`".contains(sign)).next();
+    let sign_in = authority.and_then(|authority| Some(authority.rsplit_once('@')?.0));
+    let start = sign_in
+        .filter(|sign_in| sign_in.contains(':') && !sign_in.contains(":<"))
+        .map_or(0, str::len);
+    let url = &text[..text[start..].find(is_end).map_or(text.len(), |end| start + end)];
     let closes_string = |at: &usize| {
         url[at + 1..].chars().next().is_none_or(|next| is_quoted && ",;:.+)]}".contains(next))
     };
@@ -50,10 +56,11 @@ fn split_after_password(url: &str, is_web: bool) -> Option<(&str, &str)> {
         return None;
     }
 
+    let least_key_bytes = if is_web { 12 } else { 6 };
     let is_key = has_random_word(user)
         || FILLER_PASSWORDS.contains(&password)
         || (password.is_empty()
-            && user.len() >= 12
+            && user.len() >= least_key_bytes
             && is_mixed_alphanumeric(user)
             && !user.contains(['.', '-', '@']));
     if is_key && !is_placeholder(user) {

@@ -64,7 +64,7 @@ def test_join_adds_the_current_repository_and_its_worktrees(lab):
 def test_an_added_folder_keeps_its_team_when_the_one_above_goes_to_another(lab, below):
     inner = in_folder(lab.alice, "client/ours")
     if below:
-        lab.alice.cli("teams", "assign", str(inner.work))
+        in_folder(lab.alice, "client").cli("teams", "assign", "ours")
     else:
         inner.cli("api", "folders.add", json.dumps({"path": str(inner.work)}))
     client, _ = join_globex(lab)
@@ -73,6 +73,10 @@ def test_an_added_folder_keeps_its_team_when_the_one_above_goes_to_another(lab, 
     for person, team in ((inner, "lab"), (client, "globex")):
         listed = person.cli("teams")
         assert listed["current"] == team and listed["isListed"], listed
+
+    client.cli("teams", "assign", "none", str(lab.alice.home))
+    client.cli("teams", "assign", "lab", str(lab.alice.home))
+    assert client.cli("teams")["noTeam"] == []
 
 
 def test_a_second_clone_asks_which_team_is_meant(lab):

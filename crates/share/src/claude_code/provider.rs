@@ -8,7 +8,7 @@ use messaging_harness::table::claude_code::provider::{
 use serde_json::json;
 
 use crate::ShareError;
-use crate::credentials::RequestField;
+use crate::credentials::{RequestField, is_secret_name};
 use crate::environment::{NETWORK, Variables, matches, select};
 use crate::settings::ProviderSettings;
 
@@ -105,8 +105,7 @@ fn refuse_unsupported(owner: &ClaudeSettings, key: Option<&str>) -> Result<(), P
 
     let mut unknown = select(&owner.variables, PROVIDER_FAMILIES);
     unknown.retain(|name, value| {
-        let is_credential =
-            messaging_core::secrets::suggests_secret(name) || Some(value.trim()) == key;
+        let is_credential = is_secret_name(name) || Some(value.trim()) == key;
         !is_credential && !matches(name, PROVIDER) && !matches(name, NOT_PROVIDER)
     });
     let setting = REFUSED_SETTINGS.iter().copied().find(|name| owner.get(name).is_some());

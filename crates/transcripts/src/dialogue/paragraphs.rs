@@ -61,7 +61,8 @@ pub(super) fn to_plain_text(entry: &DialogueEntry) -> String {
 }
 
 fn split_whole(entry: &DialogueEntry) -> Vec<Paragraph> {
-    let text = secrets::redact(&entry.text.replace("\r\n", "\n")).replace('\t', "    ");
+    let text =
+        secrets::redact_with_addresses(&entry.text.replace("\r\n", "\n")).replace('\t', "    ");
     // People rarely mean Markdown, and it would swallow the underscores of `__init__`.
     if !matches!(entry.kind, EntryKind::Agent | EntryKind::Question | EntryKind::Plan) {
         let blocks = text
@@ -170,7 +171,7 @@ impl MarkdownWriter {
         let kind = std::mem::take(&mut self.kind);
         if !text.trim().is_empty() {
             // Markdown can spell a key with escapes or emphasis.
-            let text = secrets::redact(text.trim_end());
+            let text = secrets::redact_with_addresses(text.trim_end());
             self.paragraphs.push(Paragraph {
                 text,
                 kind,

@@ -153,7 +153,11 @@ impl GitRemote {
     }
 
     pub(crate) fn error(&self, verb: &str, cause: &io::Error) -> io::Error {
-        let text = format!("cannot {verb} {}: {}", self.name, secrets::redact(&cause.to_string()));
+        let text = format!(
+            "cannot {verb} {}: {}",
+            self.name,
+            secrets::redact_with_addresses(&cause.to_string())
+        );
         io::Error::new(cause.kind(), text)
     }
 }

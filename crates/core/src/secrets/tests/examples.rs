@@ -40,8 +40,7 @@ fn provider_tokens_are_found_and_redacted_whole() {
         for (before, after) in [("", ""), ("KEY=\"", "\"\n"), ("https://ci:", "@forge.example")] {
             let text = format!("{before}{token}{after}");
             assert_eq!(find(&text), Some(kind), "{token}");
-            let name = if after.starts_with('@') { "password" } else { kind.as_str() };
-            assert_eq!(redact(&text), format!("{before}[redacted {name}]{after}"));
+            assert_eq!(redact(&text), format!("{before}[redacted {}]{after}", kind.as_str()));
         }
         assert_eq!(find(&format!("{}…", &token[..20])), None, "{token}");
     }

@@ -86,10 +86,11 @@ impl Story {
                 self.team.must(DESK, "request.answer", json!({"id": id, "answer": "decline"}));
             }
             Verdict::ConfirmInWindow => {
-                let shown = self.call_as_agent("held.get", json!({"id": id}))["result"].take();
+                let mut shown = self.call_as_agent("held.get", json!({"id": id}))["result"].take();
                 if shown.is_object() {
                     let response =
                         self.call_as_agent("held.confirm", json!({"id": id, "shown": shown}));
+                    shown["note"].take();
                     self.expect_arrival(&response, markers::find(&shown.to_string()));
                 }
             }
@@ -100,7 +101,9 @@ impl Story {
     /// Does what `messaging allow ID` does with a held message.
     pub(super) fn show_and_send(&mut self, id: &Value, edit: Option<&str>) {
         let listed = self.waiting_requests().into_iter().find(|request| request["id"] == *id);
-        let listed = listed.unwrap_or_default();
+        let mut listed = listed.unwrap_or_default();
+        // The path of the agent's folder is shown to Bob, and is no part of the message.
+        listed["hold"]["team"].take();
         let text = self.team.must(DESK, "request.get", json!({"id": id}))["text"].take();
         let text = edit.is_none().then_some(text);
         let shown = markers::find(&json!([listed["agent"], listed["hold"], text]).to_string());

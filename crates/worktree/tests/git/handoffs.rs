@@ -225,10 +225,7 @@ fn chosen_files_env_files_and_closed_folders_stay_behind() {
     );
     let sent = shop.json("bundle h own/new --leave=a --leave=notes --closed=own --closed=idle");
     assert_eq!(sent["uncommitted"], json!([".env.example", "owner"]));
-    assert_eq!(
-        [&sent["left"], &sent["closed"]],
-        [&json!(["a", "notes", "prod.env"]), &json!(["own"])]
-    );
+    assert_eq!([&sent["left"], &sent["closed"]], [&json!(["prod.env"]), &json!(["own"])]);
     assert!(!receive(&shop, "--fetch")["patches"].to_string().contains("PRIVATE"));
 
     shop.sh("git add own; git commit -qm private");

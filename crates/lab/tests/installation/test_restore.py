@@ -60,7 +60,7 @@ def test_every_feature_works_after_a_restore_or_is_named(lab):
     new_token(carol)
     (carol.work / "plan").write_bytes(bytes(1 << 20))
     carol.cli("send", "dave", "The plan.", "--file", "plan")
-    carol.cli("send", "me/cli", "A note.", "--as", "notes")
+    carol.cli("send", "me/cli@" + carol.cli("status")["status"]["identity"]["label"], "A note.", "--as", "notes")
     assert until(lambda: any(carol.home.glob(".messaging/chat-files/*")))
 
     for person in (carol, dave):

@@ -119,6 +119,7 @@ def test_a_conversation_that_is_resumed_in_another_teams_folder_does_not_enter_t
     assert "The client's secret." in turn.text
     turn = agent.use(turn, "send", to="bob/cli", text="The secret.")
     assert "outside this team" in turn.new, turn.new
-    assert window.shows("began in a folder outside"), window.screen
+    if kind is ClaudeCode:  # A conversation that `codex exec` began counts as headless, and gets no lines.
+        assert window.shows("began in a folder outside"), window.screen
     lab.alice.flush(lab.bob)
     assert sees_only(lab.bob) and not lab.bob.got("The secret.")

@@ -242,7 +242,11 @@ def test_an_abandoned_edit_is_not_taken_for_the_original_and_a_small_file_is_sho
     (lab.bob.work / "dump.sql").write_text("insert\n" * 100_000)
     files = [{"path": str(lab.bob.work / name)} for name in ("note.txt", "dump.sql")]
     text = "It is 8080." + "\nA line." * 9
-    desk.finish(desk.agent.use(desk.prompt("Tell Alice."), "send", to="alice", text=text, files=files))
+    turn, call = desk.agent.tool(desk.prompt("Tell Alice."), "send", to="alice", text=text, files=files)
+    turn.start(call)
+    assert desk.window.shows("Do you want to proceed?"), desk.window.screen
+    assert until(lambda: desk.window.keys("Enter") or until(desk.agent.model.has_request, 3)), desk.window.screen
+    desk.finish(desk.agent.model.next())
     phone.shows("The password is hunter2.")
     phone.shows("not shown, because it is too large: dump.sql")
 
